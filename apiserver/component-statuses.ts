@@ -4,7 +4,7 @@ import { notFound } from '../lib/api/meta/status.ts'
 import { parseTime } from '../lib/platform/clock.ts'
 import type { HttpResponse } from '../lib/platform/network.ts'
 import type { Parts } from './parts.ts'
-import { objectKey } from './storage/keys.ts'
+import { storageKeyOf } from './storage/keys.ts'
 import { encodeForStore, StoredObject } from './storage/stored-object.ts'
 import { listResponse } from './verbs/encode-list.ts'
 import { objectResponse } from './verbs/encode.ts'
@@ -26,7 +26,7 @@ export async function serveComponentStatuses(parts: Parts, request: ResourceExch
         { type: 'Healthy', ...(error ? { status: 'False', error } : { status: 'True', message: 'ok' }) },
       ]
       const object = { apiVersion: 'v1', kind: kind.kind, metadata: { name }, conditions }
-      return new StoredObject(objectKey(kind, '', name), 0, encodeForStore(object))
+      return new StoredObject(storageKeyOf(kind, '', name), 0, encodeForStore(object))
     })
   const context = encodeContext(parts, request)
   if (info.verb === 'list')
@@ -41,7 +41,7 @@ export async function serveComponentStatuses(parts: Parts, request: ResourceExch
 }
 
 async function leaseProblem({ storage, platform }: Parts, name: string): Promise<string | undefined> {
-  const stored = await storage.get(objectKey(leases, 'kube-system', name))
+  const stored = await storage.get(storageKeyOf(leases, 'kube-system', name))
   const { holderIdentity, renewTime = '', leaseDurationSeconds = 0 } = stored?.objectOf(leases).spec ?? {}
   const isHeld =
     holderIdentity && platform.clock.wallMs() < (parseTime(renewTime) ?? 0) + leaseDurationSeconds * 1000

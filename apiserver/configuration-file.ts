@@ -9,7 +9,7 @@ const versions = ['v1', 'v1beta1', 'v1alpha1'].map((version) => `apiserver.confi
 const nestingMax = 20
 
 /** @throws Error if the file has another kind or an unknown field */
-export function configurationOf(text: string, kind: string, fields: readonly string[]): JsonObject {
+export function parseConfigurationFile(text: string, kind: string, fields: readonly string[]): JsonObject {
   const root = objectAt(parseYaml(text, nestingMax).value, '', ['apiVersion', 'kind', ...fields])
   if (!versions.includes(String(root['apiVersion'])) || root['kind'] !== kind)
     throw new Error(`expected kind ${kind} of ${versions[0]}`)

@@ -1,6 +1,6 @@
 /** Tests encryption at rest through two replicas, and by inspecting the store. */
 import t from 'tap'
-import { readEvents, ServerWorld } from './server.fixture.ts'
+import { readWatchEvents, ServerWorld } from './server.fixture.ts'
 import { parseEncryptionConfiguration } from './storage/encryption-configuration.ts'
 import { keyBytes } from './storage/keys.ts'
 import { TestKmsPlugin } from './storage/kms-plugin.fixture.ts'
@@ -72,9 +72,9 @@ void t.test('lists and watches show encrypted Secrets in plain text', async (t) 
   t.match(await storedText(world, 'new'), /^k8s:enc:aesgcm:v1:a:/)
   const list = await world.call('GET', secrets)
   t.match(list.json['items'], [{ data }])
-  t.match(await readEvents(world, watch, 1), [{ type: 'ADDED', object: { data } }])
+  t.match(await readWatchEvents(world, watch, 1), [{ type: 'ADDED', object: { data } }])
   await world.call('DELETE', `${secrets}/new`)
-  t.match(await readEvents(world, watch, 1), [{ type: 'DELETED', object: { data } }])
+  t.match(await readWatchEvents(world, watch, 1), [{ type: 'DELETED', object: { data } }])
   watch.cancel()
   await world.close()
 })

@@ -1,6 +1,6 @@
 /** Filters the request and response headers when proxying to an extension server or pod. */
 import type { User } from './authn/user.ts'
-import { type RequestHeaders, valuesOf } from './header-values.ts'
+import { type RequestHeaders, headerValuesOf } from './header-values.ts'
 
 type Headers = Readonly<Record<string, string>>
 export type SentHeaders = Readonly<Record<string, string | readonly string[]>>
@@ -27,7 +27,7 @@ export function endToEndHeaders(request: RequestHeaders): Headers {
       !strippedHeaders.has(name) && !name.startsWith('x-remote-') && !name.startsWith('impersonate-'),
   )
   // HTTP/2 can send each cookie as a separate header (RFC 9113, 8.2.3).
-  const cookie = valuesOf(request, 'cookie').join('; ')
+  const cookie = headerValuesOf(request, 'cookie').join('; ')
   return { ...Object.fromEntries(passed), ...(cookie === '' ? {} : { cookie }) }
 }
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { customResourceDefinitions } from '../lib/api/apiextensions/custom-resource-definition.ts'
-import { catalog } from '../lib/api/catalog.ts'
+import { kindCatalog } from '../lib/api/catalog.ts'
 import { anyKind } from '../lib/api/meta/kind-definition.ts'
 import { KindRegistry } from './kind-registry.ts'
 
@@ -13,7 +13,7 @@ const widget = (version: string) => ({
 })
 
 void t.test('custom kinds can be added, changed and removed without affecting built-in kinds', (t) => {
-  const kinds = new KindRegistry(catalog)
+  const kinds = new KindRegistry(kindCatalog)
   const builtIn = kinds.all().length
   const start = kinds.version
   kinds.setCustom('widgets.example.test', [widget('v1'), widget('v2')])

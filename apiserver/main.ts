@@ -11,8 +11,8 @@ import {
 } from './index.ts'
 import { CliError } from '../lib/component/cli-error.ts'
 import { readFlagFile } from '../lib/component/flag-file.ts'
-import type { Problem } from '../lib/component/problem.ts'
-import { openStore, readStoreTls, type StoreFlags } from './startup/store-connection.ts'
+import type { ReportedProblem } from '../lib/component/problem.ts'
+import { openStore, readStoreTls, type StoreConnectionFlags } from './startup/store-connection.ts'
 import type { Platform } from '../lib/platform/platform.ts'
 import { type AccessFlags, type AccessOptions, addAccessFlags, readAccess } from './startup/access-flags.ts'
 import { type AdmissionFlags, addAdmissionFlags, readAdmission } from './startup/admission-flags.ts'
@@ -21,12 +21,12 @@ import {
   type ComponentFlags,
   parseBoolean,
   parsePort,
-  parsed,
+  parseFlagValue,
 } from '../lib/component/component-flags.ts'
 import {
   addFeatureFlags,
   type FeatureFlags,
-  featuresOf,
+  featuresOfFlags,
   type Switches,
 } from '../lib/component/feature-flags.ts'
 import { parseRuntimeConfig, runtimeConfigOf, unservedVersionsOf } from '../lib/component/runtime-config.ts'
@@ -35,7 +35,7 @@ import { readAccountKeys, checkAccountKeyFlags, type AccountKeyFlags } from './s
 import { addNetworkFlags, bindHostsOf, parseAlias, type NetworkFlags } from './startup/network-flags.ts'
 import { defaultApiserverName } from '../lib/component/replica-names.ts'
 import { addRevokedGroupsFlag, revokedGroupsOf } from './startup/revoked-groups.ts'
-import { runComponent, startError } from '../lib/component/run-component.ts'
+import { runComponent, componentStartError } from '../lib/component/run-component.ts'
 import { addServingFlags, readServing, type ServingFlags } from './startup/serving-flags.ts'
 import { createSideThread } from './startup/side-thread.ts'
 import { addStoreFlags } from './startup/store-access.ts'
@@ -46,7 +46,7 @@ import type { Files } from '../lib/platform/files.ts'
 export interface ApiserverFlags
   extends AccountKeyFlags,
     ComponentFlags,
-    StoreFlags,
+    StoreConnectionFlags,
     AccessFlags,
     AdmissionFlags,
     FeatureFlags,
@@ -122,7 +122,7 @@ export async function run(
         platform.log.warn('--runtime-config turns on an API that Skedia does not serve', { version })
       const side = io.createSideThread?.(flags)
       const config: ApiserverConfig = {
-        ...configOf(platform, flags, credentials, io),
+        ...apiserverConfigOf(platform, flags, credentials, io),
         ...serving,
         ...(side && { side }),
         args: argv,
@@ -220,7 +220,7 @@ function readEncryption(files: Files, path: string | undefined): readonly Encryp
   if (path === undefined) return undefined
   const flag = '--encryption-provider-config'
   const text = readFlagFile(files, flag, path)
-  return parsed(flag, () => parseEncryptionConfiguration(text))
+  return parseFlagValue(flag, () => parseEncryptionConfiguration(text))
 }
 
 function collect(value: string, before: readonly string[] = []): readonly string[] {
@@ -238,7 +238,7 @@ export async function readPolicies(files: Files, given: ApiserverFlags) {
       unreachableTolerationSeconds: given.defaultUnreachableTolerationSeconds,
     },
     encryption: readEncryption(files, given.encryptionProviderConfig),
-    serving: await readServing(files, given, featuresOf(given).minor),
+    serving: await readServing(files, given, featuresOfFlags(given).minor),
   }
 }
 
@@ -247,7 +247,7 @@ function readDescriptions(files: Files, path: string): DescriptionTable {
 }
 
 /** Builds the configuration and opens a store client. */
-export function configOf(
+export function apiserverConfigOf(
   platform: Platform,
   flags: ApiserverFlags,
   credentials = readCredentials(platform.files, flags),
@@ -258,7 +258,7 @@ export function configOf(
   const { descriptionsFile } = flags
   return {
     name: nameOf(flags),
-    features: featuresOf(flags),
+    features: featuresOfFlags(flags),
     runtimeConfig: flags.runtimeConfig,
     bindAddresses,
     advertiseAddress: { host: advertised, port: flags.securePort },
@@ -344,7 +344,7 @@ function readCredentials(files: Files, flags: ApiserverFlags) {
       serviceAccountKey: readAccountKeys(files, flags),
     }
   } catch (error) {
-    throw startError(nameOf(flags), error)
+    throw componentStartError(nameOf(flags), error)
   }
 }
 
@@ -352,7 +352,7 @@ function nameOf(flags: ApiserverFlags): string {
   return flags.name ?? defaultApiserverName(flags.securePort)
 }
 
-function overloadProblem(name: string): Problem {
+function overloadProblem(name: string): ReportedProblem {
   return {
     code: 'apiserver-overloaded',
     severity: 'warning',

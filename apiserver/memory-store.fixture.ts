@@ -12,21 +12,21 @@ import {
   type TxnResponse,
   type Watch,
   type WatchBatch,
-  type WatchEvent,
+  type KeyEvent,
   type WatchRequest,
 } from '../store/client/store-client.ts'
 import { keyBytes, keyText } from './storage/keys.ts'
 
 /** A fault for the next transaction: drop the request, drop the response, or reject it. */
-export type Fault = 'lose-before' | 'lose-after' | 'no-leader'
+export type MemoryStoreFault = 'lose-before' | 'lose-after' | 'no-leader'
 
 interface Subscription {
-  offer(events: readonly WatchEvent[]): void
+  offer(events: readonly KeyEvent[]): void
   end(error?: unknown): void
 }
 
 export class MemoryStore implements StoreClient {
-  readonly faults: Fault[] = []
+  readonly faults: MemoryStoreFault[] = []
   /** Called before every transaction. It may write to the store. */
   beforeTxn: ((request: TxnRequest) => void) | undefined
   txnCount = 0

@@ -47,14 +47,14 @@ export interface Parts {
   readonly authentication: AuthenticatorParts
   readonly rbac: RbacAuthorizer
   readonly authorizer: Authorizer
-  readonly readiness: Readiness
+  readonly readiness: ApiserverReadiness
   /** Whether all running apiservers can fence a leader's writes, according to their identity Leases. */
   readonly peers: { canAllFence: boolean }
   readonly health: HealthRecord
 }
 
 /** The state reported by `/readyz`. */
-export interface Readiness {
+export interface ApiserverReadiness {
   /** Bootstrap objects are written and checked. */
   isBootstrapped: boolean
   isShuttingDown: boolean

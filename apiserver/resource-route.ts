@@ -9,7 +9,7 @@ import { serveComponentStatuses } from './component-statuses.ts'
 import { SchemaOutdated, withCurrentSchema } from './custom-resources/current-schema.ts'
 import { recordDeprecatedUse } from './endpoints/server-metrics.ts'
 import { withPresence } from './leadership/presence.ts'
-import type { Exchange } from './pipeline/exchange.ts'
+import type { RequestExchange } from './pipeline/exchange.ts'
 import type { RequestInfo } from './pipeline/request-info.ts'
 import type { Parts } from './parts.ts'
 import { metricsGroup } from './resource-metrics/kinds.ts'
@@ -26,7 +26,7 @@ import { updateVerb } from './verbs/update.ts'
 import { watchObjects } from './verbs/watch.ts'
 
 /** @throws ApiError 404, 405 and whatever the verb throws */
-export function serveResource(parts: Parts, exchange: Exchange): Promise<HttpResponse> {
+export function serveResource(parts: Parts, exchange: RequestExchange): Promise<HttpResponse> {
   const { group, version, resource } = exchange.info
   const kind = parts.kinds.find(group, version, resource)
   return kind && parts.customResources.storedDefinitionOf(kind)
@@ -34,7 +34,7 @@ export function serveResource(parts: Parts, exchange: Exchange): Promise<HttpRes
     : serveKind(parts, exchange)
 }
 
-async function serveKind(parts: Parts, exchange: Exchange): Promise<HttpResponse> {
+async function serveKind(parts: Parts, exchange: RequestExchange): Promise<HttpResponse> {
   const { info, parents = parts.storage.parents() } = exchange
   const kind = parts.kinds.find(info.group, info.version, info.resource)
   if (!kind) throw pageNotFound()

@@ -12,7 +12,7 @@ import { type Apiserver, type ApiserverConfig, startApiserver } from './index.ts
 const decoder = new TextDecoder()
 const ca = 'cluster-ca'
 
-export interface Reply {
+export interface TestResponse {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
   readonly text: string
@@ -25,7 +25,7 @@ export interface Body {
   readonly [field: string]: Body
 }
 
-export interface CallOptions {
+export interface TestCallOptions {
   /** The API server to call. Default: `a1`. */
   readonly server?: string
   readonly user?: string
@@ -108,7 +108,7 @@ export class ServerWorld {
   }
 
   /** Returns the response body as a stream, for watches. */
-  async open(method: string, path: string, options: CallOptions = {}): Promise<ByteSource> {
+  async open(method: string, path: string, options: TestCallOptions = {}): Promise<ByteSource> {
     const response = await this.settle(
       this.#client(options).request({
         method,
@@ -126,12 +126,22 @@ export class ServerWorld {
   }
 
   /** Sends a request and reads the whole response. Objects are sent as JSON. */
-  async call(method: string, path: string, body?: unknown, options: CallOptions = {}): Promise<Reply> {
+  async call(
+    method: string,
+    path: string,
+    body?: unknown,
+    options: TestCallOptions = {},
+  ): Promise<TestResponse> {
     return await this.settle(this.send(method, path, body, options))
   }
 
   /** Like `call`, but does not advance the simulation. */
-  async send(method: string, path: string, body?: unknown, options: CallOptions = {}): Promise<Reply> {
+  async send(
+    method: string,
+    path: string,
+    body?: unknown,
+    options: TestCallOptions = {},
+  ): Promise<TestResponse> {
     const text = typeof body === 'string' ? body : stringifyJson(body)
     const response = await this.#client(options).request({
       method,
@@ -143,7 +153,7 @@ export class ServerWorld {
     return { status: response.status, headers: response.headers, text: received, json: parse(received) }
   }
 
-  #client(options: CallOptions): HttpClient {
+  #client(options: TestCallOptions): HttpClient {
     const user = options.user ?? 'kubernetes-admin'
     const groups = options.groups ?? (options.user === undefined ? ['system:masters'] : [])
     const issuer = options.ca ?? ca
@@ -163,7 +173,7 @@ export class ServerWorld {
 }
 
 /** Reads and parses `count` watch events. */
-export async function readEvents(
+export async function readWatchEvents(
   world: ServerWorld,
   body: ByteSource,
   count: number,

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { readEvents, ServerWorld } from './server.fixture.ts'
+import { readWatchEvents, ServerWorld } from './server.fixture.ts'
 
 const pods = '/api/v1/namespaces/default/pods'
 const configMaps = '/api/v1/namespaces/default/configmaps'
@@ -281,20 +281,20 @@ void t.test(
     const path = `${configMaps}?watch=true&resourceVersion=${version}&allowWatchBookmarks=true&timeoutSeconds=5`
     const body = await world.open('GET', path)
     await world.call('DELETE', `${configMaps}/a`)
-    const events = await readEvents(world, body, 4)
+    const events = await readWatchEvents(world, body, 4)
     t.same(
       events.map((event) => event['type']),
       ['ADDED', 'DELETED', 'BOOKMARK'],
     )
     t.ok(Number(events[2]?.['object']?.['metadata']?.['resourceVersion']) > Number(version))
     const old = await world.open('GET', `${configMaps}?watch=true&resourceVersion=1`)
-    const [error] = await readEvents(world, old, 1)
+    const [error] = await readWatchEvents(world, old, 1)
     t.same(
       [error?.['type'], error?.['object']?.['reason'], error?.['object']?.['code']],
       ['ERROR', 'Expired', 410],
     )
     const initial = `${configMaps}?watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true`
-    const streamed = await readEvents(world, await world.open('GET', initial), 1)
+    const streamed = await readWatchEvents(world, await world.open('GET', initial), 1)
     t.same(streamed[0]?.['object']?.['metadata']?.['annotations'], { 'k8s.io/initial-events-end': 'true' })
     await world.close()
   },

@@ -46,7 +46,7 @@ import { Descriptions } from './openapi/descriptions.ts'
 import { OpenApi } from './openapi/openapi.ts'
 import type { Parts } from './parts.ts'
 import { BodyBudget } from './pipeline/body-budget.ts'
-import type { Route } from './pipeline/exchange.ts'
+import type { RouteHandler } from './pipeline/exchange.ts'
 import { FlowControl } from './pipeline/fairness/flow-control.ts'
 import { exposeLevels, observeFlows } from './pipeline/fairness/flow-metrics.ts'
 import { Pacer } from './pipeline/fairness/pacer.ts'
@@ -99,7 +99,7 @@ export async function startApiserver(platform: Platform, config: ApiserverConfig
 }
 
 /** Routes resource and non-resource requests. */
-export function routeOf(parts: Parts): Route {
+export function routeHandlerOf(parts: Parts): RouteHandler {
   const { platform, config, kinds } = parts
   const documents: Documents = {
     discovery: new Discovery(platform.crypto, addressText(config), kinds, parts.aggregator),
@@ -138,7 +138,7 @@ function auditorOf(platform: Platform, { policy, log, webhook }: AuditOptions): 
 
 function handlerOf(parts: Parts, auditor: Auditor | undefined): HttpHandler {
   const { platform, config } = parts
-  const here = routeOf(parts)
+  const here = routeHandlerOf(parts)
   exposeServer(parts)
   return createHandler({
     clock: platform.clock,

@@ -11,11 +11,11 @@ import { extend } from '../lib/platform/collections/extend.ts'
 import type { SideResponse, SideServer } from './config.ts'
 import type { Parts } from './parts.ts'
 import { CelHistory } from './pipeline/cel-history.ts'
-import type { Exchange, Route } from './pipeline/exchange.ts'
+import type { RequestExchange, RouteHandler } from './pipeline/exchange.ts'
 import { isLongRunning } from './pipeline/long-running.ts'
 import { negotiate } from './pipeline/negotiation.ts'
 import { readBody, sourceOf } from './pipeline/read-body.ts'
-import { objectKey } from './storage/keys.ts'
+import { storageKeyOf } from './storage/keys.ts'
 import type { StoredObject } from './storage/stored-object.ts'
 
 const objectBytesMax = 64 * 1024
@@ -29,7 +29,7 @@ interface Decision {
 }
 
 /** Wraps `main` so that expensive requests are served by `side`. */
-export function withOffloading(parts: Parts, side: SideServer, main: Route): Route {
+export function withOffloading(parts: Parts, side: SideServer, main: RouteHandler): RouteHandler {
   const cel = new CelHistory(parts.platform.clock)
   const offloaded = parts.platform.metrics.counter({
     name: 'skedia_apiserver_offloaded_requests_total',
@@ -56,7 +56,7 @@ export function withOffloading(parts: Parts, side: SideServer, main: Route): Rou
     if (info.verb !== 'deletecollection') return await main(here)
     // A deletecollection lists its objects on the main thread, because the side server would need a second
     // copy of all objects of the kind. Only the large objects are deleted on the side server.
-    const deleteAside: Exchange['deleteAside'] = async (object) => {
+    const deleteAside: RequestExchange['deleteAside'] = async (object) => {
       if (!isLarge(object)) return undefined
       offloaded.add(1, { reason: 'object' })
       const name = encodeURIComponent(object.key.slice(object.key.lastIndexOf('/') + 1))
@@ -71,7 +71,7 @@ export function withOffloading(parts: Parts, side: SideServer, main: Route): Rou
   }
 }
 
-function merged(exchange: Exchange, response: SideResponse | undefined): SideResponse | undefined {
+function merged(exchange: RequestExchange, response: SideResponse | undefined): SideResponse | undefined {
   exchange.warnings.push(...(response?.warnings ?? []))
   Object.assign(exchange.annotations ?? {}, response?.annotations)
   return response
@@ -80,7 +80,7 @@ function merged(exchange: Exchange, response: SideResponse | undefined): SideRes
 async function decide(
   parts: Parts,
   cel: CelHistory,
-  exchange: Exchange,
+  exchange: RequestExchange,
   body: Uint8Array,
 ): Promise<Decision> {
   const { http, info } = exchange
@@ -109,9 +109,9 @@ function isExpensiveBody(body: Uint8Array, contentType = ''): boolean {
 }
 
 /** A small request is expensive if it changes a large object. */
-async function decideByTarget(parts: Parts, kind: Kind, { info }: Exchange): Promise<Decision> {
+async function decideByTarget(parts: Parts, kind: Kind, { info }: RequestExchange): Promise<Decision> {
   if (info.name === '') return {}
-  const key = objectKey(kind, info.namespace, info.name)
+  const key = storageKeyOf(kind, info.namespace, info.name)
   const cached = parts.cachers.peek(kind, key)
   // Subresources such as binding and eviction do their own reads, so they get no prefetched object.
   if (cached || info.verb === 'create') return isLarge(cached) ? { reason: 'object' } : {}

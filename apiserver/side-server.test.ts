@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { SideServer } from './config.ts'
-import { definitionOf } from './custom-resources/definitions.fixture.ts'
+import { testDefinition } from './custom-resources/definitions.fixture.ts'
 import { startSideServer } from './index.ts'
 import { ServerWorld } from './server.fixture.ts'
 
@@ -93,7 +93,7 @@ void t.test('offloads a resource after its CEL rule or policy ran long', async (
   await world.call(
     'POST',
     '/apis/apiextensions.k8s.io/v1/customresourcedefinitions',
-    definitionOf({ spec: { type: 'object', properties } }),
+    testDefinition({ spec: { type: 'object', properties } }),
   )
   const resourceRules = [{ apiGroups: ['*'], apiVersions: ['*'], operations: ['*'], resources: ['widgets'] }]
   const root = '/apis/admissionregistration.k8s.io/v1/validatingadmission'

@@ -11,10 +11,10 @@ import { TaskGroup } from '../lib/platform/async/tasks.ts'
 import type { ApiserverConfig, SideRequest, SideResponse, SideServer } from './config.ts'
 import type { Parts } from './parts.ts'
 import { errorResponse, toApiError } from './pipeline/error-response.ts'
-import type { Route } from './pipeline/exchange.ts'
+import type { RouteHandler } from './pipeline/exchange.ts'
 import { readBody, sourceOf } from './pipeline/read-body.ts'
 import { parseRequestInfo } from './pipeline/request-info.ts'
-import { buildParts, routeOf } from './server.ts'
+import { buildParts, routeHandlerOf } from './server.ts'
 import { isInstalled } from './resource-route.ts'
 import { yamlOfJson } from './verbs/encode-list.ts'
 
@@ -26,7 +26,7 @@ export function startSideServer(platform: Platform, config: ApiserverConfig): Si
   const log = platform.log.child({ apiserver: config.name, side: true })
   const tasks = new TaskGroup((error, name) => log.error('a background task failed', { task: name, error }))
   const parts = buildParts({ ...platform, log }, { ...config, name: `${config.name}-side` }, tasks)
-  const route = routeOf(parts)
+  const route = routeHandlerOf(parts)
   return {
     serve: (request, signal) => serve(parts, route, request, signal),
     close: async () => {
@@ -41,7 +41,7 @@ export function startSideServer(platform: Platform, config: ApiserverConfig): Si
 
 async function serve(
   parts: Parts,
-  route: Route,
+  route: RouteHandler,
   request: SideRequest,
   signal: AbortSignal,
 ): Promise<SideResponse | undefined> {

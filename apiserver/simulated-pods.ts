@@ -7,14 +7,14 @@ import { asKind } from '../lib/api/meta/as-kind.ts'
 import { isInBlock, parseIpAddress, parseIpBlock } from '../lib/api/meta/ip-address.ts'
 import type { Node } from '../lib/api/persisted.ts'
 import { isDefined } from '../lib/platform/narrowing.ts'
-import { findObject, type Lookup, listObjectsOf } from './admission/lookup.ts'
+import { lookUpObject, type Lookup, listObjectsOf } from './admission/lookup.ts'
 
 /** If the endpoint has no node name, its address is matched against the nodes' pod CIDRs. */
 export async function isSimulatedAddress(
   lookup: Lookup,
   { host, nodeName }: { readonly host: string; readonly nodeName?: string | undefined },
 ): Promise<boolean> {
-  const node = nodeName ? await findObject(lookup, nodes, '', nodeName) : undefined
+  const node = nodeName ? await lookUpObject(lookup, nodes, '', nodeName) : undefined
   if (node !== undefined) return isSimulated(asKind('Node', node))
   const address = parseIpAddress(host)
   return (await simulatedNodes(lookup))

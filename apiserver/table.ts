@@ -36,7 +36,7 @@ export function tableOf(
     apiVersion: `meta.k8s.io/${options.version}`,
     metadata: listMeta,
     columnDefinitions: options.withDefinitions ? definitionsOf(kind) : null,
-    rows: objects.map((object) => rowOf(kind, object, options)),
+    rows: objects.map((object) => tableRowOf(kind, object, options)),
   }
 }
 
@@ -59,7 +59,7 @@ function definitionsOf(kind: Kind): readonly Readonly<Record<string, unknown>>[]
   }))
 }
 
-export function rowOf(
+export function tableRowOf(
   kind: Kind,
   object: KubeObject,
   options: TableOptions,

@@ -7,14 +7,14 @@ import type { Resource } from '../lib/api/kind.ts'
 import type { GroupVersionKind } from '../lib/api/meta/schema.ts'
 import { apiOfPath } from './aggregation/remote-api.ts'
 import type { Parts } from './parts.ts'
-import type { Exchange } from './pipeline/exchange.ts'
+import type { RequestExchange } from './pipeline/exchange.ts'
 import type { RequestInfo } from './pipeline/request-info.ts'
 import { isInstalled } from './resource-route.ts'
 
 export function withCurrentApis<R>(
   parts: Parts,
-  route: (exchange: Exchange) => Promise<R>,
-): (exchange: Exchange) => Promise<R> {
+  route: (exchange: RequestExchange) => Promise<R>,
+): (exchange: RequestExchange) => Promise<R> {
   return (exchange) =>
     isOfUnknownApi(parts, exchange.info)
       ? catchUp(parts, exchange.signal).then(() => route(exchange))

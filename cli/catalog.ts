@@ -3,7 +3,7 @@ import type { SubcommandEntry, Subcommand } from './subcommand.ts'
 import type { EntryPoint } from '../lib/component/entry-point.ts'
 
 /** In the order of `skedia --help`. */
-export const catalog: readonly SubcommandEntry[] = [
+export const subcommandCatalog: readonly SubcommandEntry[] = [
   {
     name: 'up',
     group: 'Cluster',
@@ -56,7 +56,7 @@ export const catalog: readonly SubcommandEntry[] = [
     name: 'profile',
     group: 'Inspect',
     summary: 'profile a running process with clinic',
-    load: async () => (await import('./commands/profile.ts')).profile,
+    load: async () => (await import('./commands/profile.ts')).profileSubcommand,
   },
   {
     name: 'logs',
@@ -98,7 +98,7 @@ export const catalog: readonly SubcommandEntry[] = [
     name: 'completion',
     group: 'Inspect',
     summary: 'print a completion script for bash, zsh or fish',
-    load: async () => (await import('./commands/completion.ts')).completion(catalog),
+    load: async () => (await import('./commands/completion.ts')).completion(subcommandCatalog),
   },
   {
     name: 'member',
@@ -128,7 +128,7 @@ export const catalog: readonly SubcommandEntry[] = [
     name: 'rotate',
     group: 'Operate',
     summary: "replace the CAs, the ServiceAccount key and the machines' secrets",
-    load: async () => (await import('./commands/rotate.ts')).rotate,
+    load: async () => (await import('./commands/rotate.ts')).rotateSubcommand,
   },
   {
     name: 'service',
@@ -170,7 +170,7 @@ export const catalog: readonly SubcommandEntry[] = [
     name: 'start',
     group: 'Fault injection',
     summary: 'start a killed process, or power a machine on',
-    load: async () => (await import('./commands/start.ts')).start,
+    load: async () => (await import('./commands/start.ts')).startSubcommand,
   },
   {
     name: 'pause',
@@ -212,7 +212,7 @@ export const catalog: readonly SubcommandEntry[] = [
     name: 'replay',
     group: 'Fault injection',
     summary: 'replay a saved run, or check a history file',
-    load: async () => (await import('./commands/replay.ts')).replay,
+    load: async () => (await import('./commands/replay.ts')).replaySubcommand,
   },
   {
     name: 'test-app',
@@ -224,7 +224,7 @@ export const catalog: readonly SubcommandEntry[] = [
     name: 'test-controller',
     group: 'Test your code',
     summary: 'find bugs in your controller with crashes, conflicts and stale caches',
-    load: async () => (await import('./commands/test-controller.ts')).testController,
+    load: async () => (await import('./commands/test-controller.ts')).testControllerSubcommand,
   },
   {
     name: 'envtest',

@@ -2,13 +2,13 @@
 import { Command } from 'commander'
 import type { Output } from '../cluster/host/shell.ts'
 import { examples } from './examples.ts'
-import type { Run, SubcommandEntry } from './subcommand.ts'
+import type { RunSubcommand, SubcommandEntry } from './subcommand.ts'
 
 /** Loads the command. Its `parse` calls `choose` on success, and throws CommanderError instead of exiting. */
 export async function commandOf(
   entry: SubcommandEntry,
   stdout: Output,
-  choose: (run: Run) => void,
+  choose: (run: RunSubcommand) => void,
 ): Promise<Command> {
   const command = new Command(`skedia ${entry.name}`)
     .description(entry.summary)

@@ -10,10 +10,10 @@ import { watchParent } from '../lib/platform/node/parent.ts'
 import { createNodePlatform, installFatalHandlers } from '../lib/platform/node/platform.ts'
 import { createFileRecorder } from '../lib/platform/node/recorder.ts'
 import type { Platform } from '../lib/platform/platform.ts'
-import type { Run, Subcommand } from './subcommand.ts'
+import type { RunSubcommand, Subcommand } from './subcommand.ts'
 
 export function componentCommand(main: EntryPoint): Subcommand {
-  const run: Run = async (shell) => {
+  const run: RunSubcommand = async (shell) => {
     await main.run(platformOf(shell), shell.args.slice(1))
     return exitCodes.ok
   }

@@ -2,7 +2,7 @@
 import { nodes } from '../lib/api/core/node.ts'
 import { serviceAccounts } from '../lib/api/core/service-account.ts'
 import { type Apiserver, type ApiserverConfig, startApiserver } from '../apiserver/index.ts'
-import { type ApiClient, createApiClient } from '../lib/client/index.ts'
+import { type ComponentClient, createApiClient } from '../lib/client/index.ts'
 import { startControllerManager } from '../controllers/index.ts'
 import { createFakeNodeHost, startKubelet } from '../kubelet/index.ts'
 import { type Clock, sleep, withDeadline } from '../lib/platform/clock.ts'
@@ -73,7 +73,7 @@ export async function startWithAdditions(
 async function startAdditions(
   platform: Platform,
   { features, tls, serviceAccountKey, clusterDomain }: ApiserverConfig,
-  { client, identity, nodeCount }: { client: ApiClient; identity: TlsIdentity; nodeCount: number },
+  { client, identity, nodeCount }: { client: ComponentClient; identity: TlsIdentity; nodeCount: number },
 ): Promise<readonly Component[]> {
   const common = { identity: 'envtest', client, features }
   const controllers = startControllerManager(platform, {
@@ -118,7 +118,7 @@ function waitUntil(clock: Clock, what: string, isReady: () => Promise<boolean> |
   )
 }
 
-async function isUsable(client: ApiClient, nodeCount: number): Promise<boolean> {
+async function isUsable(client: ComponentClient, nodeCount: number): Promise<boolean> {
   const accounts = await client.resource(serviceAccounts, 'default').list()
   const { items } = await client.resource(nodes).list()
   return accounts.items.length > 0 && items.filter(({ spec }) => !spec.taints?.length).length >= nodeCount

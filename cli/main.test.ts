@@ -3,7 +3,7 @@ import t from 'tap'
 import { CliError, errorCodes, errorObject, formatError } from '../lib/component/cli-error.ts'
 import { fakeShell } from '../cluster/host/testing/fakes.ts'
 import { version } from '../cluster/version.ts'
-import { catalog } from './catalog.ts'
+import { subcommandCatalog } from './catalog.ts'
 import { commandOf } from './command-line.ts'
 import { examples } from './examples.ts'
 import { main } from './main.ts'
@@ -17,12 +17,12 @@ void t.test(
     t.notMatch(shell.out.join(''), 'kubelet')
     const topic = fakeShell({ args: ['help', 'components'] })
     t.equal(await main(topic), 0)
-    for (const { name } of catalog) t.match([...shell.out, ...topic.out].join(''), `\n  ${name} `)
+    for (const { name } of subcommandCatalog) t.match([...shell.out, ...topic.out].join(''), `\n  ${name} `)
   },
 )
 
 void t.test('every command in the catalog loads and has help', async (t) => {
-  for (const entry of catalog) {
+  for (const entry of subcommandCatalog) {
     const shell = fakeShell({ args: [entry.name, '--help'] })
     t.equal(await main(shell), 0, entry.name)
     t.match(shell.out.join(''), /Usage: skedia/, entry.name)
@@ -84,7 +84,7 @@ void t.test('the version is that of package.json', async (t) => {
 void t.test("every example appears in its command's help and parses", async (t) => {
   for (const [line] of examples) {
     const [, subcommand, ...args] = line.replace(/ [|>].*/, '').split(' ')
-    const entry = catalog.find(({ name }) => name === subcommand)
+    const entry = subcommandCatalog.find(({ name }) => name === subcommand)
     const shell = fakeShell()
     const command = entry && (await commandOf(entry, shell.stdout, () => {}))
     t.doesNotThrow(() => command?.parse(args, { from: 'user' }), line)

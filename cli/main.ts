@@ -4,24 +4,24 @@
  */
 import { type Command, CommanderError } from 'commander'
 import { CliError, errorObject, exitCodes, formatError } from '../lib/component/cli-error.ts'
-import { forSameCluster, programOf, withProgram } from '../cluster/host/messages/hints.ts'
+import { forSameCluster, skediaCommandOf, withProgram } from '../cluster/host/messages/hints.ts'
 import type { Shell } from '../cluster/host/shell.ts'
 import { diskError, isDiskFull } from '../cluster/host/messages/disk-errors.ts'
 import { version } from '../cluster/version.ts'
 import { codeOf, messageOf } from '../lib/platform/assert.ts'
 import { createNodeFiles } from '../lib/platform/node/files.ts'
 import { LevelUnavailable, levelBuildCommand } from '../lib/platform/node/level-package.ts'
-import { catalog } from './catalog.ts'
+import { subcommandCatalog } from './catalog.ts'
 import { commandOf } from './command-line.ts'
 import { adaptAdvice, adaptAdviceText } from './output/advice.ts'
 import { escapeOutput } from './output/terminal.ts'
-import type { Run, SubcommandEntry } from './subcommand.ts'
+import type { RunSubcommand, SubcommandEntry } from './subcommand.ts'
 
 /** Runs a command line and returns its exit code. Never throws. */
 export async function main(given: Omit<Shell, 'program'>): Promise<number> {
   const shell: Shell = {
     ...given,
-    program: programOf(given, createNodeFiles()),
+    program: skediaCommandOf(given, createNodeFiles()),
     stdout: escapeOutput(given.stdout),
     stderr: escapeOutput(given.stderr),
   }
@@ -56,11 +56,13 @@ const synonyms: ReadonlyMap<string, readonly string[]> = new Map(
 )
 
 function commandNamed(name: string): SubcommandEntry {
-  const entry = catalog.find((candidate) => candidate.name === name)
+  const entry = subcommandCatalog.find((candidate) => candidate.name === name)
   if (entry !== undefined) return entry
   const near =
     synonyms.get(name) ??
-    catalog.filter((candidate) => candidate.name.startsWith(name.slice(0, 2))).map((one) => one.name)
+    subcommandCatalog
+      .filter((candidate) => candidate.name.startsWith(name.slice(0, 2)))
+      .map((one) => one.name)
   throw new CliError({
     code: 'E_USAGE',
     message: name.startsWith('-')
@@ -77,7 +79,7 @@ function commandNamed(name: string): SubcommandEntry {
 const printsData: ReadonlySet<string> = new Set(['completion', 'kubeconfig', 'logs'])
 
 async function runSubcommand(shell: Shell, entry: SubcommandEntry, args: readonly string[]): Promise<number> {
-  let chosen: Run | undefined
+  let chosen: RunSubcommand | undefined
   const command = await commandOf(entry, shell.stdout, (run) => {
     chosen = run
   })
@@ -198,6 +200,6 @@ function componentsHelp(): string {
 }
 
 function sectionOf(group: SubcommandEntry['group']): string {
-  const entries = catalog.filter((entry) => entry.group === group)
+  const entries = subcommandCatalog.filter((entry) => entry.group === group)
   return `${group}\n${entries.map(({ name, summary }) => `  ${name.padEnd(20)}${summary}\n`).join('')}`
 }

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path'
 import t from 'tap'
 import { fakeShell } from '../cluster/host/testing/fakes.ts'
 import { commandsOf, manualPages } from '../test/e2e/manual.ts'
-import { catalog } from './catalog.ts'
+import { subcommandCatalog } from './catalog.ts'
 import { commandOf } from './command-line.ts'
 
 const pages = manualPages().filter((page) => page !== 'docs/reference/cli.md')
@@ -17,7 +17,7 @@ function linesOf(page: string): readonly string[] {
 
 /** The words that Skedia would refuse. */
 async function unknownWords([name, ...words]: readonly string[]): Promise<readonly unknown[]> {
-  const entry = catalog.find((one) => one.name === name)
+  const entry = subcommandCatalog.find((one) => one.name === name)
   if (entry === undefined) return [name]
   const parent = await commandOf(entry, fakeShell().stdout, () => {})
   const command = parent.commands.find((one) => [one.name(), ...one.aliases()].includes(words[0] ?? ''))

@@ -3,11 +3,11 @@ import type { Command } from 'commander'
 import type { Shell } from '../cluster/host/shell.ts'
 
 /** Runs the parsed command and returns its exit code. @throws CliError */
-export type Run = (shell: Shell) => Promise<number>
+export type RunSubcommand = (shell: Shell) => Promise<number>
 
 export interface Subcommand {
   /** Adds arguments and flags to `command`. Its action passes the function to run to `choose`. */
-  define(command: Command, choose: (run: Run) => void): void
+  define(command: Command, choose: (run: RunSubcommand) => void): void
 }
 
 /** An entry in `catalog.ts`. */

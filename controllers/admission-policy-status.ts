@@ -17,7 +17,7 @@ import { isObject } from '../lib/api/meta/json.ts'
 import type { CustomResourceDefinition, ValidatingAdmissionPolicy } from '../lib/api/persisted.ts'
 import type { ValidatingAdmissionPolicyStatus } from '../lib/api/types.ts'
 import { isDefined } from '../lib/platform/narrowing.ts'
-import type { Controller, ControllerContext } from './framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext } from './framework/controller.ts'
 
 /** The types of the policy's matched resources, where a schema is known. Pure. */
 export function typesOf(
@@ -58,7 +58,7 @@ export function policyStatus(
   }
 }
 
-export const admissionPolicyStatusController: Controller = {
+export const admissionPolicyStatusController: ControllerDefinition = {
   name: 'validatingadmissionpolicy-status-controller',
   start: (setup) => {
     setup.watch(customResourceDefinitions)
@@ -70,7 +70,7 @@ export const admissionPolicyStatusController: Controller = {
   },
 }
 
-async function reconcile(context: ControllerContext, policy: ValidatingAdmissionPolicy): Promise<void> {
+async function reconcile(context: ReconcileContext, policy: ValidatingAdmissionPolicy): Promise<void> {
   const status = policyStatus(policy, context.read(customResourceDefinitions).list())
   if (status) await context.updateStatus(validatingAdmissionPolicies, { ...policy, status })
 }

@@ -15,7 +15,7 @@ import { deviceTaintEvictionController } from './devices/taint-eviction.ts'
 import { disruptionController } from './disruption/controller.ts'
 import { endpointsController, endpointSliceController } from './endpoints/controller.ts'
 import { endpointSliceMirroringController } from './endpoints/mirror.ts'
-import type { Controller } from './framework/controller.ts'
+import type { ControllerDefinition } from './framework/controller.ts'
 import { garbageCollectorController } from './garbage-collector/controller.ts'
 import { jobController } from './job/controller.ts'
 import { legacyTokenCleanerController } from './legacy-token-cleaner.ts'
@@ -44,7 +44,7 @@ import {
   volumeProtectionController,
 } from './volumes/protection.ts'
 
-export const controllers: readonly Controller[] = [
+export const controllers: readonly ControllerDefinition[] = [
   bootstrapSignerController,
   certificateApprovingController,
   certificateCleanerController,

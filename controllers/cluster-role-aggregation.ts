@@ -7,14 +7,14 @@ import { labelSelectorFrom, matchesLabels } from '../lib/api/meta/selector.ts'
 import { clusterRoles } from '../lib/api/rbac/cluster-role.ts'
 import type { ClusterRole } from '../lib/api/persisted.ts'
 import type { PolicyRule } from '../lib/api/types.ts'
-import { byName } from './framework/adoption.ts'
-import type { Controller, ControllerContext } from './framework/controller.ts'
+import { byNameAndUid } from './framework/adoption.ts'
+import type { ControllerDefinition, ReconcileContext } from './framework/controller.ts'
 
 /** The deduplicated rules of the selected roles, ordered by selector and role name. Pure. */
 export function aggregatedRules(role: ClusterRole, all: readonly ClusterRole[]): readonly PolicyRule[] {
   const selectors = (role.aggregationRule?.clusterRoleSelectors ?? []).map(labelSelectorFrom)
   const rules = new Map<string, PolicyRule>()
-  const others = all.filter(({ metadata }) => metadata.name !== role.metadata.name).sort(byName)
+  const others = all.filter(({ metadata }) => metadata.name !== role.metadata.name).sort(byNameAndUid)
   for (const selector of selectors) {
     const selected = others.filter(({ metadata }) => matchesLabels(selector, metadata.labels))
     for (const rule of selected.flatMap((other) => other.rules ?? [])) rules.set(canonicalJson(rule), rule)
@@ -22,7 +22,7 @@ export function aggregatedRules(role: ClusterRole, all: readonly ClusterRole[]):
   return [...rules.values()]
 }
 
-export const clusterRoleAggregationController: Controller = {
+export const clusterRoleAggregationController: ControllerDefinition = {
   name: 'clusterrole-aggregation-controller',
   start: (setup) => {
     const when = (role: ClusterRole): boolean => role.aggregationRule !== undefined
@@ -30,7 +30,7 @@ export const clusterRoleAggregationController: Controller = {
   },
 }
 
-async function reconcile(context: ControllerContext, role: ClusterRole): Promise<void> {
+async function reconcile(context: ReconcileContext, role: ClusterRole): Promise<void> {
   const rules = aggregatedRules(role, context.read(clusterRoles).list())
   if (!deepEqual(rules, role.rules ?? [])) await context.publish(clusterRoles, { ...role, rules })
 }

@@ -1,9 +1,9 @@
 import t from 'tap'
-import { formatTime } from '../lib/api/meta/time.ts'
+import { formatApiTime } from '../lib/api/meta/time.ts'
 import type { Secret, ServiceAccount, Unsaved } from '../lib/api/persisted.ts'
 import { persisted, persistedMeta } from '../lib/api/testing/persisted-meta.ts'
 import { invalidSinceLabel, lastUsedLabel, planToken, unusedMs } from './legacy-token-cleaner.ts'
-import { epochMs, podOf } from './testing/objects.ts'
+import { epochMs, testPod } from './testing/objects.ts'
 
 const account: ServiceAccount = persisted<Unsaved<ServiceAccount>>({
   apiVersion: 'v1',
@@ -16,7 +16,7 @@ function tokenWith(labels: Readonly<Record<string, string>> = {}): Secret {
   const annotations = { 'kubernetes.io/service-account.uid': 'uid-sa' }
   const metadata = persistedMeta({
     name: 'token',
-    creationTimestamp: formatTime(epochMs),
+    creationTimestamp: formatApiTime(epochMs),
     annotations,
     labels,
   })
@@ -33,12 +33,12 @@ t.test('a token that is unused for a year is invalidated, and deleted a year lat
   const plan = (labels: Readonly<Record<string, string>>, more = {}) =>
     planToken({ secret: tokenWith(labels), account, pods: [], nowMs, ...more })
   t.equal(plan({}), 'mark')
-  t.equal(plan({ [lastUsedLabel]: formatTime(nowMs - unusedMs / 2).slice(0, 10) }), 'keep')
-  t.equal(plan({ [invalidSinceLabel]: formatTime(nowMs - unusedMs / 2).slice(0, 10) }), 'keep')
-  t.equal(plan({ [invalidSinceLabel]: formatTime(epochMs + unusedMs).slice(0, 10) }), 'delete')
+  t.equal(plan({ [lastUsedLabel]: formatApiTime(nowMs - unusedMs / 2).slice(0, 10) }), 'keep')
+  t.equal(plan({ [invalidSinceLabel]: formatApiTime(nowMs - unusedMs / 2).slice(0, 10) }), 'keep')
+  t.equal(plan({ [invalidSinceLabel]: formatApiTime(epochMs + unusedMs).slice(0, 10) }), 'delete')
   t.equal(plan({}, { nowMs: epochMs + unusedMs / 2 }), 'keep', 'too young')
   t.equal(plan({}, { account: { ...account, secrets: [] } }), 'keep', 'it was created manually')
-  const pods = [podOf({ name: 'p', spec: { volumes: [{ name: 'v', secret: { secretName: 'token' } }] } })]
+  const pods = [testPod({ name: 'p', spec: { volumes: [{ name: 'v', secret: { secretName: 'token' } }] } })]
   t.equal(plan({}, { pods }), 'keep', 'a pod mounts it')
   t.end()
 })

@@ -7,9 +7,9 @@ import { configMaps } from '../lib/api/core/config-map.ts'
 import { pods as podResource } from '../lib/api/core/pod.ts'
 import { secrets } from '../lib/api/core/secret.ts'
 import { serviceAccounts } from '../lib/api/core/service-account.ts'
-import { parseTime } from '../lib/api/meta/time.ts'
+import { parseApiTime } from '../lib/api/meta/time.ts'
 import type { ConfigMap, Pod, Secret, ServiceAccount } from '../lib/api/persisted.ts'
-import type { Controller, ControllerContext } from './framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext } from './framework/controller.ts'
 import { unlessChanged } from './framework/errors.ts'
 import { accountNameAnnotation, accountUidAnnotation, tokenSecrets } from './service-account-token.ts'
 
@@ -26,7 +26,7 @@ export const invalidSinceLabel = 'kubernetes.io/legacy-token-invalid-since'
 
 /** Dates have no time, so the end of the day is assumed. */
 function endOfDay(date: string | undefined): number | undefined {
-  const startMs = parseTime(`${date}T00:00:00Z`)
+  const startMs = parseApiTime(`${date}T00:00:00Z`)
   return startMs === undefined ? undefined : startMs + dayMs
 }
 
@@ -49,13 +49,13 @@ export function planToken({ secret, account, pods, nowMs }: ObservedToken): 'kee
   const isMounted = pods.some(({ spec }) =>
     spec.volumes?.some((volume) => volume.secret?.secretName === name),
   )
-  if (!isAutomatic || isUsed || isMounted || !isOld(parseTime(creationTimestamp))) return 'keep'
+  if (!isAutomatic || isUsed || isMounted || !isOld(parseApiTime(creationTimestamp))) return 'keep'
   const invalidSince = labels?.[invalidSinceLabel]
   if (invalidSince === undefined) return 'mark'
   return isOld(endOfDay(invalidSince)) ? 'delete' : 'keep'
 }
 
-export const legacyTokenCleanerController: Controller = {
+export const legacyTokenCleanerController: ControllerDefinition = {
   name: 'legacy-serviceaccount-token-cleaner-controller',
   start: (setup) => {
     setup.watch(secrets, tokenSecrets)
@@ -72,7 +72,7 @@ function isTracked(map: ConfigMap | undefined, nowMs: number): boolean {
   return sinceMs !== undefined && sinceMs + unusedMs <= nowMs
 }
 
-async function clean(context: ControllerContext): Promise<void> {
+async function clean(context: ReconcileContext): Promise<void> {
   const nowMs = context.nowMs()
   if (!isTracked(context.read(configMaps, trackingScope).get(trackingMap.namespace, trackingMap.name), nowMs))
     return

@@ -9,7 +9,7 @@ import type { Platform } from '../lib/platform/platform.ts'
 import {
   type ApiAccessFlags,
   addApiAccessFlags,
-  clientOf,
+  clientFromSettings,
   readApiAccess,
 } from '../lib/component/api-access.ts'
 import { addCloudFlags, type CloudFlags, cloudControllersFrom } from './startup/cloud-flags.ts'
@@ -19,14 +19,14 @@ import {
   parseBoolean,
   parseDurationFlag,
 } from '../lib/component/component-flags.ts'
-import { addFeatureFlags, type FeatureFlags, featuresOf } from '../lib/component/feature-flags.ts'
+import { addFeatureFlags, type FeatureFlags, featuresOfFlags } from '../lib/component/feature-flags.ts'
 import {
   addLeaderElectionFlags,
   type LeaderElectionFlags,
   leaderElectionTimingsOf,
 } from '../lib/component/leader-election-flags.ts'
 import { defaultLeaderIdentity } from '../lib/component/replica-names.ts'
-import type { Problem } from '../lib/component/problem.ts'
+import type { ReportedProblem } from '../lib/component/problem.ts'
 import { type RunningComponent, runComponent } from '../lib/component/run-component.ts'
 import { addSigningFlags, type SigningFlags, signingFrom } from './startup/signing-flags.ts'
 import {
@@ -125,7 +125,7 @@ async function start(
   const flags = command.opts<ControllerManagerFlags>()
   const { files } = platform
   const access = await readApiAccess(files, flags)
-  const client = clientOf(platform, access, userAgent)
+  const client = clientFromSettings(platform, access, userAgent)
   const accounts = flags.useServiceAccountCredentials
     ? createAccountClients(platform, {
         root: client,
@@ -140,12 +140,12 @@ async function start(
   const server = await openSecurePort(platform, flags, {
     defaultPort: securePort,
     component: 'kube-controller-manager',
-    features: featuresOf(flags),
+    features: featuresOfFlags(flags),
     args,
   })
   const manager = await startControllerManager(platform, {
     identity: flags.identity ?? defaultLeaderIdentity(platform.random),
-    features: featuresOf(flags),
+    features: featuresOfFlags(flags),
     client,
     ...(accounts ? { clientOf: (account: string) => accounts.for(account) } : {}),
     controllers: flags.controllers.split(','),
@@ -177,7 +177,7 @@ async function start(
   }
 }
 
-function waitProblems([first, ...more]: readonly string[]): readonly Problem[] {
+function waitProblems([first, ...more]: readonly string[]): readonly ReportedProblem[] {
   if (first === undefined) return []
   const message = more.length > 0 ? `${first} (and ${more.length} more)` : first
   const fixes = [{ command: 'kubectl get apiservices', why: 'repair or delete any that is not available' }]

@@ -5,7 +5,11 @@ import type { Component } from '../lib/platform/platform.ts'
 import { resolveAlias } from './aliases.ts'
 import { controllers } from './catalog.ts'
 import { createContext, type RunningContext } from './framework/context.ts'
-import type { Controller, ControllerManagerConfig, ControllerPlatform } from './framework/controller.ts'
+import type {
+  ControllerDefinition,
+  ControllerManagerConfig,
+  ControllerPlatform,
+} from './framework/controller.ts'
 import { poolsOf } from './node-ipam.ts'
 
 /** The Lease in kube-system. */
@@ -34,9 +38,9 @@ export interface ControllerManager extends Component {
 
 /** Applies `--controllers`: `*` enables all, and `-name` disables one. @throws on an unknown name */
 export function chooseControllers(
-  all: readonly Controller[],
+  all: readonly ControllerDefinition[],
   names: readonly string[] | undefined,
-): readonly Controller[] {
+): readonly ControllerDefinition[] {
   const known = new Set(all.map(({ name }) => name))
   const wanted = (names ?? ['*']).map((name) => resolveAlias(name, known))
   for (const name of wanted) {

@@ -6,8 +6,8 @@ import { pods } from '../lib/api/core/pod.ts'
 import { anyKind } from '../lib/api/meta/kind-definition.ts'
 import { findCondition } from '../lib/api/meta/conditions.ts'
 import { namespaceConditions, namespacedContent } from './namespace.ts'
-import { ClusterWorld, namespaceOf } from './testing/cluster-world.ts'
-import { podOf, widgets } from './testing/objects.ts'
+import { ClusterWorld, testNamespace } from './testing/cluster-world.ts'
+import { testPod, testWidgets } from './testing/objects.ts'
 
 t.test("conditions report the remaining content and finalizers with upstream's messages", (t) => {
   const remains = {
@@ -18,7 +18,7 @@ t.test("conditions report the remaining content and finalizers with upstream's m
     finalizers: new Map([['example.com/hold', 2]]),
     failures: [],
   }
-  const conditions = namespaceConditions(namespaceOf('a'), remains, '2026-01-01T00:00:00Z')
+  const conditions = namespaceConditions(testNamespace('a'), remains, '2026-01-01T00:00:00Z')
   t.match(findCondition(conditions, 'NamespaceContentRemaining'), {
     status: 'True',
     reason: 'SomeResourcesRemain',
@@ -44,12 +44,15 @@ t.test('each stored collection of a namespace is emptied once', (t) => {
 t.test('pods are deleted first, then other content, then the namespace', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['namespace-controller'] })
   const { api } = world
-  api.set(namespaces, namespaceOf('team'))
+  api.set(namespaces, testNamespace('team'))
   api.set(configMaps, { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'a', namespace: 'team' } })
-  api.kinds = [...commonKinds, widgets]
+  api.kinds = [...commonKinds, testWidgets]
   const widget = { apiVersion: 'example.com/v1', kind: 'Widget' }
-  api.set(widgets, { ...widget, metadata: { name: 'w', namespace: 'team' } })
-  api.set(pods, podOf({ name: 'slow', namespace: 'team', finalizers: ['example.com/hold'], nodeName: 'n1' }))
+  api.set(testWidgets, { ...widget, metadata: { name: 'w', namespace: 'team' } })
+  api.set(
+    pods,
+    testPod({ name: 'slow', namespace: 'team', finalizers: ['example.com/hold'], nodeName: 'n1' }),
+  )
   api.set(configMaps, {
     apiVersion: 'v1',
     kind: 'ConfigMap',
@@ -68,7 +71,7 @@ t.test('pods are deleted first, then other content, then the namespace', async (
   api.change(pods, 'team', 'slow', (pod) => ({ ...pod, metadata: { ...pod.metadata, finalizers: [] } }))
   await world.until(() => api.get(namespaces, undefined, 'team') === undefined, 'the namespace to go')
   t.equal(api.get(configMaps, 'team', 'a'), undefined)
-  t.same(api.all(widgets), [], 'custom resources too')
+  t.same(api.all(testWidgets), [], 'custom resources too')
   t.ok(api.get(configMaps, 'default', 'b'), 'another namespace is unaffected')
   t.ok(anyKind(configMaps).namespaced)
 })

@@ -13,18 +13,18 @@ import type { Kind, Resource } from '../lib/api/kind.ts'
 import { deepEqual, trusted } from '../lib/api/meta/json.ts'
 import { setCondition } from '../lib/api/meta/conditions.ts'
 import { ApiError, isNotFound } from '../lib/api/meta/status.ts'
-import { parseTime } from '../lib/api/meta/time.ts'
+import { parseApiTime } from '../lib/api/meta/time.ts'
 import type { Namespace, Unsaved } from '../lib/api/persisted.ts'
 import type { NamespaceCondition } from '../lib/api/types.ts'
 import { type ApiObject, listAll } from '../lib/client/index.ts'
 import { messageOf } from '../lib/platform/assert.ts'
 import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
-import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext, ReconcileResult } from './framework/controller.ts'
 import { inBatches } from './framework/slow-start.ts'
 import { discoverStoredResources } from './framework/discovered-resources.ts'
 import { existence } from './framework/reads.ts'
 
-export const namespaceFinalizer = 'kubernetes'
+export const contentFinalizer = 'kubernetes'
 /** The requeue delay for a namespace that still has content is a quarter of the time that it has waited. */
 const retryMs = { min: 1000, max: 15_000 }
 
@@ -114,21 +114,21 @@ export function namespacedContent(kinds: readonly Kind[]): readonly Kind[] {
   })
 }
 
-export const namespaceController: Controller = {
+export const namespaceController: ControllerDefinition = {
   name: 'namespace-controller',
   start: (setup) => {
     setup.watch(podResource)
     setup.reconcileEach(namespaces, {
       name: 'namespace',
       when: ({ metadata, spec }) =>
-        metadata.deletionTimestamp !== undefined && spec.finalizers?.includes(namespaceFinalizer) === true,
+        metadata.deletionTimestamp !== undefined && spec.finalizers?.includes(contentFinalizer) === true,
       workers: 10,
       reconcile,
     })
   },
 }
 
-async function reconcile(context: ControllerContext, namespace: Namespace): Promise<ReconcileResult | void> {
+async function reconcile(context: ReconcileContext, namespace: Namespace): Promise<ReconcileResult | void> {
   const { name, deletionTimestamp } = namespace.metadata
   // Pods take longest. This read queues the namespace as soon as one of them has gone.
   context.read(podResource).only(existence).list(name)
@@ -142,7 +142,7 @@ async function reconcile(context: ControllerContext, namespace: Namespace): Prom
   }
   sometimes('namespace: content delays the deletion', isLeft(remains))
   if (!isLeft(remains)) return finalize(context, latest)
-  const waitedMs = context.nowMs() - (parseTime(deletionTimestamp) ?? 0)
+  const waitedMs = context.nowMs() - (parseApiTime(deletionTimestamp) ?? 0)
   const requeueAfterMs = Math.min(Math.max(waitedMs / 4, retryMs.min), retryMs.max)
   const [api] = remains.unknown ?? []
   return { requeueAfterMs, wait: api && `the deletion of namespace ${name} waits for the API ${api}` }
@@ -153,7 +153,7 @@ function isLeft({ counts, failures, unknown = [] }: Remains): boolean {
 }
 
 /** Deletes all content, pods first, and counts what remains. */
-async function deleteContent(context: ControllerContext, namespace: string): Promise<Remains> {
+async function deleteContent(context: ReconcileContext, namespace: string): Promise<Remains> {
   const remains = {
     counts: new Map<string, number>(),
     finalizers: new Map<string, number>(),
@@ -184,7 +184,7 @@ interface MutableRemains {
 }
 
 async function deleteCollection<T extends ApiObject>(
-  context: ControllerContext,
+  context: ReconcileContext,
   resource: Resource<T>,
   namespace: string,
   remains: MutableRemains,
@@ -213,8 +213,8 @@ async function deleteCollection<T extends ApiObject>(
 }
 
 /** Removes the finalizer, after which the apiserver deletes the namespace. */
-async function finalize(context: ControllerContext, namespace: Namespace): Promise<void> {
-  const finalizers = (namespace.spec.finalizers ?? []).filter((finalizer) => finalizer !== namespaceFinalizer)
+async function finalize(context: ReconcileContext, namespace: Namespace): Promise<void> {
+  const finalizers = (namespace.spec.finalizers ?? []).filter((finalizer) => finalizer !== contentFinalizer)
   const body = { ...namespace, spec: { ...namespace.spec, finalizers } }
   const finalized = await context.updateSubresource(namespaces, 'finalize', body)
   await context.delete(namespaces, trusted<Namespace>(finalized))

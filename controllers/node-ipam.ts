@@ -9,7 +9,11 @@ import type { Node } from '../lib/api/persisted.ts'
 import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import { isConflict } from '../lib/api/meta/status.ts'
 import { isDefined } from '../lib/platform/narrowing.ts'
-import type { Controller, ControllerContext, ControllerManagerConfig } from './framework/controller.ts'
+import type {
+  ControllerDefinition,
+  ReconcileContext,
+  ControllerManagerConfig,
+} from './framework/controller.ts'
 
 const maskSizes = { IPv4: { usual: 24, max: 32 }, IPv6: { usual: 64, max: 128 } } as const
 
@@ -63,7 +67,7 @@ export function freeRanges(pools: readonly Pool[], taken: readonly string[]): re
 }
 
 /** Does nothing without a cluster CIDR. */
-export const nodeIpamController: Controller = {
+export const nodeIpamController: ControllerDefinition = {
   name: 'node-ipam-controller',
   start: (setup) => {
     const pools = poolsOf(setup.config)
@@ -82,7 +86,7 @@ export const nodeIpamController: Controller = {
 type Offers = Map<string, readonly string[]>
 
 async function assign(
-  context: ControllerContext,
+  context: ReconcileContext,
   { pools, offered }: { readonly pools: readonly Pool[]; readonly offered: Offers },
   node: Node,
 ): Promise<void> {

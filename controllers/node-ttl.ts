@@ -4,7 +4,7 @@
  */
 import { nodes } from '../lib/api/core/node.ts'
 import type { Node } from '../lib/api/persisted.ts'
-import type { Controller, ControllerContext } from './framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext } from './framework/controller.ts'
 import { ignoreNotFound, throwIfFailed } from './framework/errors.ts'
 import { inBatches } from './framework/slow-start.ts'
 
@@ -28,7 +28,7 @@ export function nextStep(step: number, count: number): number {
   return next
 }
 
-export const nodeTtlController: Controller = {
+export const nodeTtlController: ControllerDefinition = {
   name: 'ttl-controller',
   start: (setup) => {
     // The TTL depends on the number of nodes, so all of them share one key.
@@ -43,7 +43,7 @@ function annotationOf({ metadata }: Node): string | undefined {
   return metadata.annotations?.[ttlAnnotation]
 }
 
-async function reconcile(context: ControllerContext): Promise<void> {
+async function reconcile(context: ReconcileContext): Promise<void> {
   const all = context.read(nodes).only(annotationOf).list()
   const memory = context.memory(firstStep)
   memory.step = nextStep(memory.step, all.length)

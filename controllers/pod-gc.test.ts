@@ -3,18 +3,18 @@ import { nodes } from '../lib/api/core/node.ts'
 import { pods } from '../lib/api/core/pod.ts'
 import { planPodGc } from './pod-gc.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
-import { epochMs, podOf } from './testing/objects.ts'
+import { epochMs, testPod } from './testing/objects.ts'
 
 t.test('orphaned, stuck terminating and excess terminated pods are deleted', (t) => {
   const observed = [
-    podOf({ name: 'fine', nodeName: 'n1' }),
-    podOf({ name: 'lost', nodeName: 'gone' }),
-    podOf({ name: 'never', phase: 'Pending', deleted: true }),
-    podOf({ name: 'stuck', nodeName: 'off', deleted: true }),
-    podOf({ name: 'tolerant', nodeName: 'off' }),
-    podOf({ name: 'going', nodeName: 'n1', deleted: true }),
-    podOf({ name: 'old', phase: 'Succeeded', nodeName: 'n1', createdMs: epochMs }),
-    podOf({ name: 'new', phase: 'Failed', nodeName: 'n1', createdMs: epochMs + 60_000 }),
+    testPod({ name: 'fine', nodeName: 'n1' }),
+    testPod({ name: 'lost', nodeName: 'gone' }),
+    testPod({ name: 'never', phase: 'Pending', deleted: true }),
+    testPod({ name: 'stuck', nodeName: 'off', deleted: true }),
+    testPod({ name: 'tolerant', nodeName: 'off' }),
+    testPod({ name: 'going', nodeName: 'n1', deleted: true }),
+    testPod({ name: 'old', phase: 'Succeeded', nodeName: 'n1', createdMs: epochMs }),
+    testPod({ name: 'new', phase: 'Failed', nodeName: 'n1', createdMs: epochMs + 60_000 }),
   ]
   const plan = planPodGc({
     pods: observed,
@@ -33,7 +33,7 @@ t.test('orphaned, stuck terminating and excess terminated pods are deleted', (t)
 
 t.test('pods are deleted only after their node has been missing for the quarantine period', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['pod-garbage-collector-controller'] })
-  world.api.set(pods, podOf({ name: 'lost', nodeName: 'n1' }))
+  world.api.set(pods, testPod({ name: 'lost', nodeName: 'n1' }))
   await world.run(5000)
   world.deadNodes.add('n1')
   world.api.remove(nodes, undefined, 'n1')

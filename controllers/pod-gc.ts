@@ -6,13 +6,13 @@
 import { nodes } from '../lib/api/core/node.ts'
 import { isPodScheduled, isPodTerminal, isPodTerminating } from '../lib/api/core/pod-conditions.ts'
 import { pods as podResource } from '../lib/api/core/pod.ts'
-import { parseTime } from '../lib/api/meta/time.ts'
+import { parseApiTime } from '../lib/api/meta/time.ts'
 import type { Pod } from '../lib/api/persisted.ts'
 import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import { compareTexts } from './framework/adoption.ts'
-import type { Controller, ControllerContext } from './framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext } from './framework/controller.ts'
 import { trackedGeneration, withDisruptionTarget } from './framework/disruption-target.ts'
-import { refusalOf, throwIfFailed } from './framework/errors.ts'
+import { catchRejection, throwIfFailed } from './framework/errors.ts'
 import { isNodeReady, isOutOfService } from './framework/node-state.ts'
 
 const periodMs = 20_000
@@ -49,7 +49,7 @@ export function planPodGc(observed: ObservedPods): PodGcPlan {
     (pod) => isPodTerminating(pod) && (!isPodScheduled(pod) || shutDownNodes.has(pod.spec.nodeName ?? '')),
   )
   const ended = pods.filter((pod) => isPodTerminal(pod) && !isPodTerminating(pod) && !orphaned.includes(pod))
-  const created = (pod: Pod) => parseTime(pod.metadata.creationTimestamp) ?? 0
+  const created = (pod: Pod) => parseApiTime(pod.metadata.creationTimestamp) ?? 0
   const oldestFirst = [...ended].sort(
     (a, b) => created(a) - created(b) || compareTexts(a.metadata.uid, b.metadata.uid),
   )
@@ -60,7 +60,7 @@ export function planPodGc(observed: ObservedPods): PodGcPlan {
   }
 }
 
-export const podGcController: Controller = {
+export const podGcController: ControllerDefinition = {
   name: 'pod-garbage-collector-controller',
   start: (setup) => {
     setup.watch(podResource)
@@ -69,7 +69,7 @@ export const podGcController: Controller = {
   },
 }
 
-async function collect(context: ControllerContext): Promise<void> {
+async function collect(context: ReconcileContext): Promise<void> {
   const pods = context.read(podResource).list()
   const gone = findGoneNodes(context, pods)
   const shutDown = context.read(nodes).list(undefined, (node) => isOutOfService(node) && !isNodeReady(node))
@@ -78,7 +78,7 @@ async function collect(context: ControllerContext): Promise<void> {
   const orphaned = new Set(plan.orphaned)
   let refusal: unknown
   for (const pod of new Set([...orphaned, ...plan.abandoned, ...plan.terminated])) {
-    refusal = (await refusalOf(failAndDelete(context, pod, orphaned.has(pod)))) ?? refusal
+    refusal = (await catchRejection(failAndDelete(context, pod, orphaned.has(pod)))) ?? refusal
     sometimes('pod collector: a node is confirmed missing', orphaned.has(pod))
   }
   throwIfFailed(refusal)
@@ -88,7 +88,7 @@ async function collect(context: ControllerContext): Promise<void> {
 const noMissingNodes = (): Map<string, number> => new Map()
 
 /** Finds the pods' nodes that have been missing for the quarantine period. */
-function findGoneNodes(context: ControllerContext, pods: readonly Pod[]): ReadonlySet<string> {
+function findGoneNodes(context: ReconcileContext, pods: readonly Pod[]): ReadonlySet<string> {
   const nowMs = context.platform.clock.monotonicMs()
   const sinceMs = context.memory(noMissingNodes)
   const missing = new Set(pods.filter(isPodScheduled).map(({ spec }) => spec.nodeName ?? ''))
@@ -99,7 +99,7 @@ function findGoneNodes(context: ControllerContext, pods: readonly Pod[]): Readon
 }
 
 /** Force-deletes a pod. A non-terminal one is first marked Failed, so that its owner counts the failure. */
-async function failAndDelete(context: ControllerContext, pod: Pod, isOrphaned: boolean): Promise<void> {
+async function failAndDelete(context: ReconcileContext, pod: Pod, isOrphaned: boolean): Promise<void> {
   const cause = { status: 'True', reason: 'DeletionByPodGC', message: 'PodGC: node no longer exists' }
   const conditions = isOrphaned ? withDisruptionTarget(context, pod, cause) : pod.status.conditions
   const status = { phase: 'Failed', conditions, observedGeneration: trackedGeneration(context, pod) }

@@ -9,7 +9,7 @@ import { runs } from '../lib/platform/testing/runs.ts'
 import { uncertainGraceMs } from './framework/pod-control.ts'
 import { planReplicaSet, replicaSetStatus } from './replicaset.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
-import { epochMs, podOf } from './testing/objects.ts'
+import { epochMs, testPod } from './testing/objects.ts'
 
 const now = '2026-01-01T00:00:00Z'
 
@@ -29,7 +29,7 @@ function setOf(replicas: number, more: Partial<NonNullable<ReplicaSet['spec']>> 
 }
 
 const podsOf = (count: number) =>
-  Array.from({ length: count }, (_, index) => podOf({ name: `p${index}`, labels: { app: 'web' } }))
+  Array.from({ length: count }, (_, index) => testPod({ name: `p${index}`, labels: { app: 'web' } }))
 const observe = (replicaSet: ReplicaSet, owned = podsOf(0)) => ({
   replicaSet,
   pods: owned,
@@ -63,9 +63,9 @@ t.test('a ReplicaSet that is being deleted creates and deletes no pods', (t) => 
 t.test('the status counts total, ready and available pods', (t) => {
   const set = setOf(3, { minReadySeconds: 30 })
   const owned = [
-    podOf({ name: 'a', labels: { app: 'web' }, readySinceMs: epochMs }),
-    podOf({ name: 'b', labels: { app: 'web' }, readySinceMs: epochMs + 50_000 }),
-    podOf({ name: 'c', labels: { app: 'other' }, ready: false }),
+    testPod({ name: 'a', labels: { app: 'web' }, readySinceMs: epochMs }),
+    testPod({ name: 'b', labels: { app: 'web' }, readySinceMs: epochMs + 50_000 }),
+    testPod({ name: 'c', labels: { app: 'other' }, ready: false }),
   ]
   t.match(replicaSetStatus(observe(set, owned), undefined, now), {
     replicas: 3,

@@ -18,7 +18,7 @@ import type { ReplicaSetCondition, ReplicaSetStatus } from '../lib/api/types.ts'
 import { messageOf } from '../lib/platform/assert.ts'
 import { addOwnerIndexes, adoptAndRelease, controllerIndex } from './framework/adoption.ts'
 import type { ReplicationController, Unsaved } from '../lib/api/persisted.ts'
-import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext, ReconcileResult } from './framework/controller.ts'
 import { throwIfFailed } from './framework/errors.ts'
 import {
   createPods,
@@ -113,7 +113,7 @@ export interface ReplicaKind<O extends Replicated> {
 }
 
 /** Builds the controller for either kind. */
-export function replicaController<O extends Replicated>(kind: ReplicaKind<O>): Controller {
+export function replicaController<O extends Replicated>(kind: ReplicaKind<O>): ControllerDefinition {
   return {
     name: kind.name,
     start: (setup) => {
@@ -135,7 +135,7 @@ export const replicaSetController = replicaController({
 })
 
 async function reconcile<O extends Replicated>(
-  context: ControllerContext,
+  context: ReconcileContext,
   kind: ReplicaKind<O>,
   object: Persisted<O>,
 ): Promise<ReconcileResult | void> {
@@ -163,7 +163,7 @@ async function reconcile<O extends Replicated>(
 }
 
 async function observe<O extends Replicated>(
-  context: ControllerContext,
+  context: ReconcileContext,
   kind: ReplicaKind<O>,
   object: Persisted<O>,
 ): Promise<ObservedReplicaSet | undefined> {

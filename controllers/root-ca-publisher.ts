@@ -8,7 +8,7 @@ import { namespaces } from '../lib/api/core/namespace.ts'
 import { deepEqual } from '../lib/api/meta/json.ts'
 import type { Namespace } from '../lib/api/persisted.ts'
 import type { ConfigMap } from '../lib/api/types.ts'
-import type { Controller, ControllerContext } from './framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext } from './framework/controller.ts'
 import { isActiveNamespace } from './service-account.ts'
 
 export const rootCaName = 'kube-root-ca.crt'
@@ -38,7 +38,7 @@ export function planRootCa(
 
 const published = { fieldSelector: `metadata.name=${rootCaName}` }
 
-export const rootCaPublisher: Controller = {
+export const rootCaPublisher: ControllerDefinition = {
   name: 'root-ca-certificate-publisher-controller',
   start: (setup) => {
     setup.watch(configMaps, published)
@@ -46,7 +46,7 @@ export const rootCaPublisher: Controller = {
   },
 }
 
-async function reconcile(context: ControllerContext, { metadata: { name } }: Namespace): Promise<void> {
+async function reconcile(context: ReconcileContext, { metadata: { name } }: Namespace): Promise<void> {
   const wanted = planRootCa(
     name,
     context.config.rootCa,

@@ -8,7 +8,7 @@ import { serviceAccounts } from '../lib/api/core/service-account.ts'
 import type { Secret, ServiceAccount } from '../lib/api/persisted.ts'
 import { keyOf } from '../lib/client/index.ts'
 import { accountTokenMethodOf, keyIdOf, signJwt } from '../lib/platform/cryptography/jwt.ts'
-import type { Controller, ControllerContext } from './framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext } from './framework/controller.ts'
 
 export const tokenSecretType = 'kubernetes.io/service-account-token'
 export const tokenSecrets = { fieldSelector: `type=${tokenSecretType}` }
@@ -61,7 +61,7 @@ function toBase64(text: string): string {
 }
 
 /** Does nothing without a private key. */
-export const serviceAccountTokenController: Controller = {
+export const serviceAccountTokenController: ControllerDefinition = {
   name: 'serviceaccount-token-controller',
   start: (setup) => {
     const { serviceAccountPrivateKey: privateKey } = setup.config
@@ -83,7 +83,7 @@ export const serviceAccountTokenController: Controller = {
   },
 }
 
-async function reconcile(context: ControllerContext, privateKey: string, secret: Secret): Promise<void> {
+async function reconcile(context: ReconcileContext, privateKey: string, secret: Secret): Promise<void> {
   const { namespace, annotations } = secret.metadata
   const account = context.read(serviceAccounts).get(namespace, annotations?.[accountNameAnnotation] ?? '')
   const { crypto } = context.platform
@@ -98,7 +98,7 @@ async function reconcile(context: ControllerContext, privateKey: string, secret:
 }
 
 /** Takes a deleted token out of its account's `secrets`. The key is `namespace/secret/account`. */
-async function removeReference(context: ControllerContext, key: string): Promise<void> {
+async function removeReference(context: ReconcileContext, key: string): Promise<void> {
   const [namespace, secretName = '', accountName = ''] = key.split('/')
   if (context.read(secrets, tokenSecrets).get(namespace, secretName)) return
   const account = context.read(serviceAccounts).get(namespace, accountName)

@@ -5,7 +5,7 @@
 import { namespaces } from '../lib/api/core/namespace.ts'
 import { serviceAccounts } from '../lib/api/core/service-account.ts'
 import type { Namespace } from '../lib/api/persisted.ts'
-import type { Controller, ControllerContext } from './framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext } from './framework/controller.ts'
 
 const accountName = 'default'
 
@@ -14,7 +14,7 @@ export function isActiveNamespace({ metadata }: Namespace): boolean {
   return metadata.deletionTimestamp === undefined
 }
 
-export const serviceAccountController: Controller = {
+export const serviceAccountController: ControllerDefinition = {
   name: 'serviceaccount-controller',
   start: (setup) => {
     setup.watch(serviceAccounts)
@@ -23,7 +23,7 @@ export const serviceAccountController: Controller = {
 }
 
 async function reconcile(
-  context: ControllerContext,
+  context: ReconcileContext,
   { metadata: { name: namespace } }: Namespace,
 ): Promise<void> {
   if (context.read(serviceAccounts).get(namespace, accountName)) return

@@ -23,7 +23,7 @@ import type { ConfigMap } from '../lib/api/persisted.ts'
 import { localPathDriver } from '../lib/api/storage/csi-calls.ts'
 import type { ApiObject } from '../lib/client/index.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
-import { podOf, statefulSetOf } from './testing/objects.ts'
+import { testPod, statefulSetOf } from './testing/objects.ts'
 import { claimOf, volumeOf } from './volumes/objects.fixture.ts'
 
 const labels = { app: 'web' }
@@ -68,7 +68,7 @@ t.test('a DaemonSet keeps its pods on nodes that were labelled before it selecte
   const { world, api, edit, running } = await setUp('daemonset-controller')
   const set = api.set(daemonSets, workload('DaemonSet', { updateStrategy: { type: 'OnDelete' } }))
   for (const nodeName of ['n1', 'n2'])
-    api.set(pods, podOf({ name: nodeName, nodeName, labels, owner: { object: set, resource: daemonSets } }))
+    api.set(pods, testPod({ name: nodeName, nodeName, labels, owner: { object: set, resource: daemonSets } }))
   await running(2)
   api.silenceWatches(nodes)
   for (const name of ['n1', 'n2']) edit(nodes, name, 'metadata.labels', { tier: 'a' })
@@ -151,7 +151,7 @@ t.test('a pod is evicted for a taint only if that was not removed in time', asyn
   const { world, api, edit } = await setUp('taint-eviction-controller')
   const tolerations = [{ key: 'repair', operator: 'Exists', effect: 'NoExecute', tolerationSeconds: 4 }]
   for (const nodeName of ['n1', 'n2']) {
-    api.set(pods, podOf({ name: nodeName, nodeName, spec: { tolerations } }))
+    api.set(pods, testPod({ name: nodeName, nodeName, spec: { tolerations } }))
     edit(nodes, nodeName, 'spec.taints', [{ key: 'repair', effect: 'NoExecute' }])
   }
   await world.run(1000)
@@ -166,7 +166,7 @@ t.test('a pod is evicted for a taint only if that was not removed in time', asyn
 
 t.test('a node that renews its Lease is not marked unhealthy', async (t) => {
   const { world, api } = await setUp('node-lifecycle-controller')
-  api.set(pods, podOf({ name: 'a', nodeName: 'n1' }))
+  api.set(pods, testPod({ name: 'a', nodeName: 'n1' }))
   await world.run(10_000)
   const changeCount = () => api.objects.changesOf(nodes).length + api.objects.changesOf(pods).length
   const before = changeCount()
@@ -186,7 +186,7 @@ t.test('a terminating pod is not force-deleted from a node that is back in servi
   await world.run(1000)
   api.silenceWatches(nodes)
   edit(nodes, 'n1', 'spec.taints', undefined)
-  api.set(pods, podOf({ name: 'a', nodeName: 'n1', deleted: true }))
+  api.set(pods, testPod({ name: 'a', nodeName: 'n1', deleted: true }))
   await world.run(45_000)
   t.equal(api.get(pods, 'default', 'a')?.status.phase, 'Running')
 })

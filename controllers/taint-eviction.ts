@@ -10,13 +10,13 @@ import { nodes } from '../lib/api/core/node.ts'
 import { pods as podResource } from '../lib/api/core/pod.ts'
 import { isSameTaint, toleratesTaint } from '../lib/api/core/taints.ts'
 import { findCondition } from '../lib/api/meta/conditions.ts'
-import { parseTime } from '../lib/api/meta/time.ts'
+import { parseApiTime } from '../lib/api/meta/time.ts'
 import type { Node, Pod } from '../lib/api/persisted.ts'
 import type { Taint } from '../lib/api/types.ts'
 import { keyOf } from '../lib/client/index.ts'
 import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import { isDefined } from '../lib/platform/narrowing.ts'
-import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext, ReconcileResult } from './framework/controller.ts'
 import { withDisruptionTarget } from './framework/disruption-target.ts'
 import { throwIfFailed } from './framework/errors.ts'
 import { nodeNameIndex, watchPodsByNode } from './framework/pods-by-node.ts'
@@ -30,7 +30,7 @@ export function evictionMs(
   all = pod.spec.tolerations ?? [],
 ): number | undefined {
   const boundAt = findCondition(pod.status.conditions, 'PodScheduled')?.lastTransitionTime
-  const startedMs = parseTime(pod.status.startTime ?? boundAt ?? pod.metadata.creationTimestamp) ?? nowMs
+  const startedMs = parseApiTime(pod.status.startTime ?? boundAt ?? pod.metadata.creationTimestamp) ?? nowMs
   let earliest: number | undefined
   for (const taint of taints) {
     if (taint.effect !== 'NoExecute') continue
@@ -39,7 +39,7 @@ export function evictionMs(
     if (!toleration) return nowMs
     const seconds = toleration.tolerationSeconds ?? undefined
     if (seconds === undefined) continue
-    const sinceMs = Math.max(parseTime(taint.timeAdded) ?? nowMs, startedMs)
+    const sinceMs = Math.max(parseApiTime(taint.timeAdded) ?? nowMs, startedMs)
     const untilMs = sinceMs + Math.max(seconds, 0) * 1000
     earliest = Math.min(earliest ?? untilMs, untilMs)
   }
@@ -61,7 +61,7 @@ const takeoverGraceMs = 30_000
 const controllerName = 'taint-eviction-controller'
 const taintManager = { manager: 'TaintManager', component: controllerName, label: 'Taint manager' }
 
-export const taintEvictionController: Controller = {
+export const taintEvictionController: ControllerDefinition = {
   name: controllerName,
   start: (setup) => {
     watchPodsByNode(setup)
@@ -111,7 +111,7 @@ function dueMs(pod: Pod, taints: readonly SeenTaint[], nowMs: number): number | 
       const bySight = evictionMs(pod, [taint], nowMs)
       if (bySight === undefined || taint.inheritedAt === undefined) return bySight
       const byRecord = evictionMs(pod, [{ ...taint, timeAdded: taint.inheritedAt }], nowMs) ?? bySight
-      return Math.min(bySight, Math.max(byRecord, (parseTime(taint.timeAdded) ?? nowMs) + takeoverGraceMs))
+      return Math.min(bySight, Math.max(byRecord, (parseApiTime(taint.timeAdded) ?? nowMs) + takeoverGraceMs))
     })
     .filter(isDefined)
   return times.length > 0 ? Math.min(...times) : undefined
@@ -121,7 +121,7 @@ function dueMs(pod: Pod, taints: readonly SeenTaint[], nowMs: number): number | 
 const noEvictions = () => ({ pending: new Map<string, Pod>(), evicted: new Set<string>() })
 
 async function reconcile(
-  context: ControllerContext,
+  context: ReconcileContext,
   node: Node,
   taints: readonly SeenTaint[],
 ): Promise<ReconcileResult | void> {
@@ -150,14 +150,14 @@ async function reconcile(
     return { requeueAfterMs: Math.min(...later.map(([, atMs]) => atMs)) - context.nowMs() }
 }
 
-function reportCancellation(context: ControllerContext, pod: Pod): void {
+function reportCancellation(context: ReconcileContext, pod: Pod): void {
   const message = `Cancelling deletion of Pod ${keyOf(pod)}`
   context.recorder(controllerName).event(pod, 'Normal', 'TaintManagerEviction', message)
 }
 
 /** The third argument holds the names by which upstream's events and conditions call the controller. */
 export async function evictPod(
-  context: ControllerContext,
+  context: ReconcileContext,
   pod: Pod,
   { manager, component, label }: Readonly<Record<'manager' | 'component' | 'label', string>>,
 ): Promise<void> {

@@ -4,7 +4,7 @@ import type { Job, Unsaved } from '../lib/api/persisted.ts'
 import { persisted, persistedMeta } from '../lib/api/testing/persisted-meta.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
 import { epochMs } from './testing/objects.ts'
-import { expiryMs } from './ttl-after-finished.ts'
+import { jobExpiryMs } from './ttl-after-finished.ts'
 
 const job: Job = persisted<Unsaved<Job>>({
   apiVersion: 'batch/v1',
@@ -15,9 +15,9 @@ const job: Job = persisted<Unsaved<Job>>({
 })
 
 t.test('only a finished Job with a TTL expires', (t) => {
-  t.equal(expiryMs(job), epochMs + 60_000)
-  t.equal(expiryMs({ ...job, status: {} }), undefined)
-  t.equal(expiryMs({ ...job, spec: { ...job.spec, ttlSecondsAfterFinished: undefined } }), undefined)
+  t.equal(jobExpiryMs(job), epochMs + 60_000)
+  t.equal(jobExpiryMs({ ...job, status: {} }), undefined)
+  t.equal(jobExpiryMs({ ...job, spec: { ...job.spec, ttlSecondsAfterFinished: undefined } }), undefined)
   t.end()
 })
 

@@ -1,12 +1,12 @@
 /** The kubelet's configuration. */
 import type { Features } from '../lib/api/features.ts'
-import type { ApiClient, Informers } from '../lib/client/index.ts'
+import type { ComponentClient, Informers } from '../lib/client/index.ts'
 import type { Address, TlsIdentity } from '../lib/platform/network.ts'
 import type { CredentialProviders } from './images/credential-providers.ts'
 
 export interface KubeletConfig {
   readonly nodeName: string
-  readonly client: ApiClient
+  readonly client: ComponentClient
   /** Default: `defaultFeatures`. */
   readonly features?: Features | undefined
   /** A new pod's Pending status is delayed, so that a pod that starts sooner costs one write. Default: 0. */

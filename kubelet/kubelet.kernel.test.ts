@@ -7,7 +7,7 @@ import { pods } from '../lib/api/core/pod.ts'
 import { runtimeClasses } from '../lib/api/node/runtime-class.ts'
 import { resourceClaims } from '../lib/api/resource/resource-claim.ts'
 import { defined } from '../lib/platform/assert.ts'
-import { encodeMessage } from '../lib/platform/encoding/protobuf/sparse.ts'
+import { encodeSparseMessage } from '../lib/platform/encoding/protobuf/sparse.ts'
 import { skip } from '../lib/platform/testing/skip.ts'
 import { methods } from './csi/messages.ts'
 import { resolveCdi } from './devices/cdi.ts'
@@ -25,11 +25,11 @@ import {
 import type { Method } from './rpc/method.ts'
 import { listenRpc, RpcClient } from './rpc/socket-rpc.ts'
 import { hasFeature, type OciRuntime } from './runtime/oci-runtime.ts'
-import { logBytesMax } from './runtime/oci/container-logs.ts'
+import { containerLogBytesMax } from './runtime/oci/container-logs.ts'
 import { testCleanUp, testRuntime } from './runtime/runtime.conformance.ts'
 import { LogSource } from './streaming/logs.ts'
-import { masked } from './streaming/stream-client.fixture.ts'
-import { containerOf } from './testing/pod-fixtures.ts'
+import { maskedFrame } from './streaming/stream-client.fixture.ts'
+import { testContainer } from './testing/pod-fixtures.ts'
 import { RealNode, script } from './testing/real-node.ts'
 
 const node: RealNode<NodeHost<OciRuntime>> = new RealNode(async () => ({
@@ -58,7 +58,7 @@ testRuntime(node)
 
 t.test('the exit code, stdout, stderr and an unterminated line are recorded', async (t) => {
   await node.create('job', {
-    containers: [containerOf('c', script('echo out; echo err >&2; printf tail; exit 3'))],
+    containers: [testContainer('c', script('echo out; echo err >&2; printf tail; exit 3'))],
   })
   t.match(await node.endOf('job'), { exitCode: 3, reason: 'Error' })
   const lines = (await node.logOf('job')).split('\n').map((line) => line.split(' ').slice(1).join(' '))
@@ -73,9 +73,9 @@ t.test('a container gets an image volume, a variable from a file and its hostnam
       { name: 'shared', emptyDir: {} },
       { name: 'model', image: { reference: 'skedia.local/web:2' } },
     ],
-    initContainers: [containerOf('i', { ...script(`echo "A='from a file'" >/shared/env`), volumeMounts })],
+    initContainers: [testContainer('i', { ...script(`echo "A='from a file'" >/shared/env`), volumeMounts })],
     containers: [
-      containerOf('c', {
+      testContainer('c', {
         ...script(
           'echo $A; cat /proc/sys/kernel/hostname; test -d /model/bin && echo found; (: >/model/x) 2>/dev/null || echo read-only',
         ),
@@ -125,21 +125,21 @@ t.test('a DRA driver prepares a shared claim for each pod, and releases it after
   const listener = await listenRpc(node.platform.network, socket, (call) => {
     const report = { devices: [{ device, health: 'Unhealthy' as const, message: 'too hot' }] }
     if (call.path === watchDeviceHealth.path)
-      return call.send(encodeMessage(watchDeviceHealth.response, report))
+      return call.send(encodeSparseMessage(watchDeviceHealth.response, report))
     const [method, answer] = defined(
       answers.find(([{ path }]) => path === call.path),
       call.path,
     )
     call.onMessage = () => {
       calls.push(method.name)
-      call.reply(encodeMessage(method.response, answer))
+      call.reply(encodeSparseMessage(method.response, answer))
     }
   })
   t.teardown(() => listener.close())
   const resourceClaimsOfPod = [{ name: 'gpu', resourceClaimName: 'gpu' }]
   const using = (text: string) => ({
     resourceClaims: resourceClaimsOfPod,
-    containers: [containerOf('c', { ...script(text), resources: { claims: [{ name: 'gpu' }] } })],
+    containers: [testContainer('c', { ...script(text), resources: { claims: [{ name: 'gpu' }] } })],
   })
   await node.create('gpu-a', using('sleep 600'))
   const { status } = await node.untilPod('gpu-a', 'to run', isPodReady)
@@ -180,7 +180,7 @@ t.test('a recursive read-only mount covers the mounts below it', async (t) => {
   await node.create('deep', {
     volumes: [{ name: 'v', hostPath: { path: `${node.dir}/outer` } }],
     containers: [
-      containerOf('c', {
+      testContainer('c', {
         ...script('for d in plain deep; do touch /$d/inner/x 2>/dev/null && echo $d; done'),
         volumeMounts,
       }),
@@ -215,7 +215,7 @@ t.test('a local volume on a blank block device is formatted once', async (t) => 
     await node.create(name, {
       volumes: [{ name: 'disk', persistentVolumeClaim: { claimName: 'disk' } }],
       containers: [
-        containerOf('c', {
+        testContainer('c', {
           ...script(`echo ${name} >>/disk/log; cat /disk/log`),
           volumeMounts: [{ name: 'disk', mountPath: '/disk' }],
         }),
@@ -229,14 +229,16 @@ t.test('a local volume on a blank block device is formatted once', async (t) => 
 t.test('a container that exceeds its memory limit is OOMKilled', async (t) => {
   const resources = { limits: { memory: '24Mi' } }
   await node.create('hungry', {
-    containers: [containerOf('c', { ...script('dd if=/dev/zero of=/dev/null bs=200M count=1'), resources })],
+    containers: [
+      testContainer('c', { ...script('dd if=/dev/zero of=/dev/null bs=200M count=1'), resources }),
+    ],
   })
   t.match(await node.endOf('hungry'), { exitCode: 137, reason: 'OOMKilled' })
 })
 
 t.test('standard input reaches the container, and ends when it is closed', async (t) => {
   await node.create('input', {
-    containers: [containerOf('c', { ...script('cat; echo over'), stdin: true, stdinOnce: true })],
+    containers: [testContainer('c', { ...script('cat; echo over'), stdin: true, stdinOnce: true })],
   })
   await node.untilPod('input', 'to run', isPodReady)
   const id = (await node.host.runtime.list()).find((one) => one.podName === 'input')?.id ?? ''
@@ -248,11 +250,14 @@ t.test('standard input reaches the container, and ends when it is closed', async
 })
 
 t.test('exec and attach deliver the input of a client that closes at once, and then its end', async (t) => {
-  const main = containerOf('c', { command: ['wc', '-c'], stdin: true, stdinOnce: true })
+  const main = testContainer('c', { command: ['wc', '-c'], stdin: true, stdinOnce: true })
   await node.create('copy', { containers: [main] })
   await node.untilPod('copy', 'to run', isPodReady)
   // Channel 0 is stdin.
-  const sendAndClose = (size: number) => [masked(2, new Uint8Array(1 + size)), masked(8, new Uint8Array())]
+  const sendAndClose = (size: number) => [
+    maskedFrame(2, new Uint8Array(1 + size)),
+    maskedFrame(8, new Uint8Array()),
+  ]
   const copy = encodeURIComponent('tee /tmp/f && wc -c </tmp/f >/proc/1/fd/1')
   const streams = 'default/copy/c?stdin=true&stdout=true'
   for (const size of [1000, 5 << 20]) {
@@ -267,7 +272,7 @@ t.test('exec and attach deliver the input of a client that closes at once, and t
 t.test('a container with a TTY can be resized and receives Ctrl-C', async (t) => {
   await node.create('terminal', {
     containers: [
-      containerOf('c', {
+      testContainer('c', {
         ...script('trap "exit 5" INT; read go; stty size; while :; do sleep 0.1; done'),
         stdin: true,
         tty: true,
@@ -300,7 +305,7 @@ t.test("a RuntimeClass's handler chooses the runtime", async (t) => {
 
 t.test("a resize that restarts the container raises the pod's limits too", async (t) => {
   const sized = (cpu: string, memory: string) => [
-    containerOf('c', {
+    testContainer('c', {
       ...script('dd if=/dev/zero of=/dev/null bs=48M count=1 && echo fits || echo killed; sleep 1000'),
       resources: { limits: { cpu, memory }, requests: { cpu, memory } },
       resizePolicy: [{ resourceName: 'memory', restartPolicy: 'RestartContainer' }],
@@ -328,7 +333,7 @@ t.test('with hostUsers: false, root is unprivileged on the host and still owns i
       { name: 'memory', emptyDir: { medium: 'Memory' } },
     ],
     containers: [
-      containerOf('c', {
+      testContainer('c', {
         ...script(check),
         readinessProbe: { exec: { command: ['cat', '/done'] }, periodSeconds: 1, timeoutSeconds: 30 },
         volumeMounts: [
@@ -368,7 +373,7 @@ t.test('an image may have many layers and repeat one', async (t) => {
     { directory: `${machine.rootDir}/images`, architecture },
     { path: `${dir}/layout` },
   )
-  await node.create('layers', { containers: [containerOf('c', { image })] })
+  await node.create('layers', { containers: [testContainer('c', { image })] })
   await node.endOf('layers')
   t.same(await node.linesOf('layers'), ['0'])
 })
@@ -396,7 +401,7 @@ t.test('the mirror pod of a host process has its log, and no exec', async (t) =>
 t.test('a followed log has every line although the shim rotates it twice', async (t) => {
   const print = `awk 'BEGIN { for (n = 1; n <= 3000; n++) printf "%d %08000d\\n", n, 0 }'`
   await node.create('chatty', {
-    containers: [containerOf('c', script(`until [ -e /tmp/go ]; do sleep 0.1; done; ${print}`))],
+    containers: [testContainer('c', script(`until [ -e /tmp/go ]; do sleep 0.1; done; ${print}`))],
   })
   await node.untilPod('chatty', 'to run', isPodReady)
   const id = await node.idOf('chatty')
@@ -410,7 +415,7 @@ t.test('a followed log has every line although the shim rotates it twice', async
   let text = ''
   for (let chunk = await source.read(); chunk; chunk = await source.read())
     text += Buffer.from(chunk).toString()
-  t.ok(text.length > 2 * logBytesMax)
+  t.ok(text.length > 2 * containerLogBytesMax)
   t.equal(text.match(/^\d+/gm)?.join(), Array.from({ length: 3000 }, (_, at) => at + 1).join())
 })
 
@@ -430,16 +435,16 @@ t.test(
     await node.create('last', {
       terminationGracePeriodSeconds: 60,
       volumes: [{ name: 'order', hostPath: { path, type: 'FileOrCreate' } }],
-      initContainers: [containerOf('sidecar', { ...listening('TERM'), restartPolicy: 'Always' })],
+      initContainers: [testContainer('sidecar', { ...listening('TERM'), restartPolicy: 'Always' })],
       containers: [
-        containerOf('c', { ...listening('USR1'), lifecycle, env: [{ name: 'WORD', value: 'hook' }] }),
+        testContainer('c', { ...listening('USR1'), lifecycle, env: [{ name: 'WORD', value: 'hook' }] }),
       ],
     })
     await node.create('critical', {
       priority: 2_000_000_000,
       priorityClassName: 'system-cluster-critical',
       volumes: [{ name: 'order', hostPath: { path, type: 'FileOrCreate' } }],
-      containers: [containerOf('c', { ...listening('USR2'), lifecycle: { stopSignal: 'SIGUSR2' } })],
+      containers: [testContainer('c', { ...listening('USR2'), lifecycle: { stopSignal: 'SIGUSR2' } })],
     })
     for (const name of ['last', 'critical']) await node.untilPod(name, 'to run', isPodReady)
     await node.until('all traps', async () => node.platform.files.readText(path) === 'up\nup\nup\n')

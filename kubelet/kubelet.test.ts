@@ -6,7 +6,7 @@ import { pods } from '../lib/api/core/pod.ts'
 import { isPodReady } from '../lib/api/core/pod-conditions.ts'
 import type { Container, PodSpec } from '../lib/api/types.ts'
 import { defined } from '../lib/platform/assert.ts'
-import { containerOf, podOf } from './testing/pod-fixtures.ts'
+import { testContainer, podWithSpec } from './testing/pod-fixtures.ts'
 import { SimulatedNode } from './testing/simulated-node.ts'
 
 async function nodeWith(): Promise<SimulatedNode> {
@@ -59,7 +59,7 @@ t.test('a pod runs, reports its status, and is cleaned up after graceful deletio
 
 t.test('a crashing container restarts immediately, then after 10 s, 20 s and 40 s', async (t) => {
   const node = await nodeWith()
-  await node.create('web', { containers: [containerOf('c', { command: ['sh', '-c', 'exit 3'] })] })
+  await node.create('web', { containers: [testContainer('c', { command: ['sh', '-c', 'exit 3'] })] })
   const starts = new Map<number, number>()
   for (let second = 0; second < 90; second += 1) {
     await node.run(1000)
@@ -73,7 +73,7 @@ t.test('a crashing container restarts immediately, then after 10 s, 20 s and 40 
 
 t.test('a missing image leaves the pod waiting, with a reason and events', async (t) => {
   const node = await nodeWith()
-  await node.create('web', { containers: [containerOf('c', { image: 'example.com/missing:1' })] })
+  await node.create('web', { containers: [testContainer('c', { image: 'example.com/missing:1' })] })
   await node.run(5000)
   const waiting = (await node.pod('web'))?.status?.containerStatuses?.[0]?.state?.waiting
   t.equal(waiting?.reason, 'ImagePullBackOff')
@@ -98,7 +98,7 @@ t.test('a restarted kubelet adopts running containers without duplicating them',
 
 t.test('crashed containers restart while the apiserver is unreachable', async (t) => {
   const node = await nodeWith()
-  await node.create('web', { containers: [containerOf('c', { command: ['sleep', '30'] })] })
+  await node.create('web', { containers: [testContainer('c', { command: ['sleep', '30'] })] })
   await node.run(1000)
   node.api.isDown = true
   await node.run(32_000)
@@ -112,7 +112,7 @@ t.test('crashed containers restart while the apiserver is unreachable', async (t
 t.test('a kubelet that starts without an apiserver neither stops nor starts containers', async (t) => {
   const node = await nodeWith()
   await node.create('web')
-  await node.create('job', { containers: [containerOf('c', { command: ['sleep', '40'] })] })
+  await node.create('job', { containers: [testContainer('c', { command: ['sleep', '40'] })] })
   await node.run(1000)
   await node.stop()
   node.api.isDown = true
@@ -193,7 +193,7 @@ t.test('a pod keeps its start time and its deadline if its checkpoint predates t
 
 t.test('a pod that has succeeded does not fail for its deadline after a restart', async (t) => {
   const node = await nodeWith()
-  const containers = [containerOf('c', { command: ['sh', '-c', 'sleep 1'] })]
+  const containers = [testContainer('c', { command: ['sh', '-c', 'sleep 1'] })]
   await node.create('job', { restartPolicy: 'Never', activeDeadlineSeconds: 5, containers })
   await node.run(8000)
   await node.stop()
@@ -206,7 +206,7 @@ t.test('a pod that has succeeded does not fail for its deadline after a restart'
 
 t.test('a pod that has succeeded is left alone after its deadline, although the watch stalls', async (t) => {
   const node = await nodeWith()
-  const containers = [containerOf('c', { command: ['sh', '-c', 'sleep 1'] })]
+  const containers = [testContainer('c', { command: ['sh', '-c', 'sleep 1'] })]
   await node.create('job', { restartPolicy: 'Never', activeDeadlineSeconds: 5, containers })
   await node.run(500)
   node.api.silenceWatches(pods)
@@ -231,7 +231,7 @@ t.test('a pod that its deadline has ended stays Failed after a restart', async (
 
 t.test('a pod that failed without any container keeps its status after a restart', async (t) => {
   const node = await nodeWith()
-  const containers = [containerOf('c', { image: 'skedia.local/missing' })]
+  const containers = [testContainer('c', { image: 'skedia.local/missing' })]
   await node.create('web', { activeDeadlineSeconds: 2, containers })
   await node.run(8000)
   await node.stop()
@@ -248,7 +248,7 @@ t.test('a completed pod keeps its records for its logs until it is deleted', asy
   const node = await nodeWith()
   await node.create('job', {
     restartPolicy: 'Never',
-    containers: [containerOf('c', { command: ['sh', '-c', 'echo done'] })],
+    containers: [testContainer('c', { command: ['sh', '-c', 'echo done'] })],
   })
   await node.run(2000)
   t.equal((await node.pod('job'))?.status?.phase, 'Succeeded')
@@ -304,7 +304,7 @@ t.test(
   async (t) => {
     const node = await nodeWith()
     const resources = { requests: { cpu: '100m' } }
-    const container = containerOf('c', { command: ['sh', '-c', 'exit 1'], resources })
+    const container = testContainer('c', { command: ['sh', '-c', 'exit 1'], resources })
     await node.create('crash', { containers: [container] })
     await node.run(100_000)
     const api = node.api.client.resource(pods, 'default')
@@ -352,7 +352,7 @@ for (const restartPolicy of ['Always', 'OnFailure', 'Never']) {
 
 t.test('a readiness probe makes the pod unready while a new image replaces its container', async (t) => {
   const readinessProbe = { exec: { command: ['true'] }, initialDelaySeconds: 2 }
-  const { seen, last } = await statusesAfterNewImage({ containers: [containerOf('c', { readinessProbe })] })
+  const { seen, last } = await statusesAfterNewImage({ containers: [testContainer('c', { readinessProbe })] })
   t.ok(seen.some((pod) => !isPodReady(pod)))
   t.match(last?.containerStatuses, [{ restartCount: 1, ready: true }])
 })
@@ -363,7 +363,7 @@ t.test('a new image that cannot be pulled is reported', async (t) => {
 })
 
 t.test('a new image does not interrupt an init container', async (t) => {
-  const initContainers = [containerOf('init', { command: ['sleep', '25'] })]
+  const initContainers = [testContainer('init', { command: ['sleep', '25'] })]
   const { last } = await statusesAfterNewImage({ restartPolicy: 'Never', initContainers })
   t.match(last, { phase: 'Running', initContainerStatuses: [{ restartCount: 0 }] })
 })
@@ -372,7 +372,7 @@ t.test('a node can shorten the back-off of crashing containers', async (t) => {
   const restartsOn = async (restartDelayMsMax?: number) => {
     const node = new SimulatedNode()
     await node.start({ restartDelayMsMax })
-    const pod = podOf({}, 'crash')
+    const pod = podWithSpec({}, 'crash')
     const annotations = { 'simulation.skedia.dev/exit-after': '1s' }
     node.api.set(pods, { ...pod, metadata: { ...pod.metadata, annotations } })
     await node.run(60_000)

@@ -37,11 +37,11 @@ import { EvictionManager } from './eviction/eviction-manager.ts'
 import type { KubeletConfig } from './kubelet-config.ts'
 import { runImageGc, runLeftoverRemoval } from './images/image-gc.ts'
 import { NodeAgent } from './node/node-agent.ts'
-import { allocatableOf, capacityOf } from './node/node-object.ts'
+import { allocatableOf, nodeCapacityOf } from './node/node-object.ts'
 import type { MachineFacts, NodeHost } from './host/node-host.ts'
 import { type NodeProblem, diskFailureOf, nodeProblems, obstacleOf } from './node/node-problems.ts'
 import { PodManager } from './pods/pod-manager.ts'
-import type { Pod } from './pods/pod.ts'
+import type { KubeletPod } from './pods/pod.ts'
 import { KubeletMetrics } from './stats/kubelet-metrics.ts'
 import { StatusManager } from './pods/status-manager.ts'
 import { hasFeature, type RuntimeInfo } from './runtime/oci-runtime.ts'
@@ -113,7 +113,7 @@ class RunningKubelet implements Kubelet {
    * kubelet list NetworkPolicies.
    */
   readonly #policyInformers: Informers
-  readonly #pods: SharedInformer<Pod>
+  readonly #pods: SharedInformer<KubeletPod>
   readonly #services: SharedInformer<Service>
   readonly #status: StatusManager
   readonly #mirrors: MirrorPods
@@ -187,7 +187,7 @@ class RunningKubelet implements Kubelet {
         this.#noteObstacle(undefined)
       },
     })
-    const allocatable = allocatableOf(capacityOf(config, parts.facts))
+    const allocatable = allocatableOf(nodeCapacityOf(config, parts.facts))
     this.#context = this.#contextOf(allocatable)
     this.#manager = new PodManager({
       context: this.#context,
@@ -258,7 +258,7 @@ class RunningKubelet implements Kubelet {
     await this.#manager.adopt()
     this.#subscription = host.runtime.subscribe((podUid) => this.#manager.notify(podUid))
     this.#followFiles(hostProcesses)
-    const set = (pod: Pod) => (isMirrorPod(pod) ? this.#mirrors.onMirror(pod) : this.#manager.set(pod))
+    const set = (pod: KubeletPod) => (isMirrorPod(pod) ? this.#mirrors.onMirror(pod) : this.#manager.set(pod))
     this.#pods.onChange({
       add: set,
       update: (_, pod) => set(pod),

@@ -14,14 +14,14 @@ import {
 } from './index.ts'
 import type { TlsIdentity } from '../lib/platform/network.ts'
 import type { Component, Platform } from '../lib/platform/platform.ts'
-import { clientOf, readApiAccess } from '../lib/component/api-access.ts'
+import { clientFromSettings, readApiAccess } from '../lib/component/api-access.ts'
 import { dnsPort } from '../addons/dns/startup/flags.ts'
 import { startFakeNodes } from './startup/fake-nodes.ts'
-import { featuresOf } from '../lib/component/feature-flags.ts'
+import { featuresOfFlags } from '../lib/component/feature-flags.ts'
 import { exposeExpiry } from './startup/certificate-metrics.ts'
 import { defineFlags, type KubeletFlags, resolveKubeletFlags } from './startup/flags.ts'
-import { runComponent, type RunningComponent, startError } from '../lib/component/run-component.ts'
-import { parsed } from '../lib/component/component-flags.ts'
+import { runComponent, type RunningComponent, componentStartError } from '../lib/component/run-component.ts'
+import { parseFlagValue } from '../lib/component/component-flags.ts'
 import { readIdentity } from '../lib/component/live-identity.ts'
 import { type ComponentPlatform, parseFlags } from '../lib/component/entry-point.ts'
 import type { Files } from '../lib/platform/files.ts'
@@ -100,11 +100,11 @@ function readCredentialProviders(platform: Platform, flags: KubeletFlags): Crede
   if (path === undefined) return undefined
   const flag = '--image-credential-provider-config'
   const text = readFlagFile(platform.files, flag, path)
-  const providers = parsed(flag, () => parseCredentialProviders(text))
+  const providers = parseFlagValue(flag, () => parseCredentialProviders(text))
   for (const { name, token } of providers) {
     if (!directory || !platform.files.exists(`${directory}/${name}`))
       throw new Error(`--image-credential-provider-bin-dir has no program ${name}`)
-    if (token && !featuresOf(flags).gates.KubeletServiceAccountTokenForCredentialProviders)
+    if (token && !featuresOfFlags(flags).gates.KubeletServiceAccountTokenForCredentialProviders)
       throw new Error(
         `${flag}: tokenAttributes need the gate KubeletServiceAccountTokenForCredentialProviders`,
       )
@@ -123,7 +123,7 @@ async function openClient(
   const access = { ...(await readApiAccess(platform.files, flags)), rateLimit }
   if (flags.rotateCertificates) return (await load()).openRotatingClient(platform, flags, access)
   exposeExpiry(platform, flags.rootDir, 'client', access.context.tls)
-  const client = clientOf(platform, access, 'skedia-kubelet')
+  const client = clientFromSettings(platform, access, 'skedia-kubelet')
   return { client, close: async () => client.close() }
 }
 
@@ -147,7 +147,7 @@ async function ownServerIdentity({ files }: Platform, flags: KubeletFlags): Prom
  * empty, the last CA stays in use.
  */
 function withLiveCa({ files }: Platform, flags: KubeletFlags, identity: TlsIdentity): TlsIdentity {
-  if (!featuresOf(flags).gates.ReloadKubeletClientCAFile) return identity
+  if (!featuresOfFlags(flags).gates.ReloadKubeletClientCAFile) return identity
   let ca = identity.certificateAuthority
   return {
     ...identity,
@@ -188,7 +188,7 @@ function configOf(flags: KubeletFlags): Omit<KubeletConfig, 'client' | 'serverTl
     sharesPrivateImages: flags.imagePullCredentialsVerificationPolicy === 'NeverVerify',
     podManifestPath: flags.podManifestPath,
     hostProcessesFile: flags.hostProcessesFile,
-    features: featuresOf(flags),
+    features: featuresOfFlags(flags),
   }
 }
 
@@ -246,6 +246,6 @@ function serverIdentity(
       key: key ?? `${flags.rootDir}/kubelet.key`,
     })
   } catch (error) {
-    throw startError(flags.hostnameOverride, error)
+    throw componentStartError(flags.hostnameOverride, error)
   }
 }

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { nodes } from '../lib/api/core/node.ts'
 import { pods } from '../lib/api/core/pod.ts'
-import { containerOf, podOf } from './testing/pod-fixtures.ts'
+import { testContainer, podWithSpec } from './testing/pod-fixtures.ts'
 import { SimulatedNode } from './testing/simulated-node.ts'
 
 async function nodeWith(): Promise<SimulatedNode> {
@@ -13,9 +13,9 @@ async function nodeWith(): Promise<SimulatedNode> {
 
 t.test('a pod that does not fit is rejected with a single status write', async (t) => {
   const node = await nodeWith()
-  const containers = [containerOf('c', { resources: { requests: { cpu: '3' } } })]
+  const containers = [testContainer('c', { resources: { requests: { cpu: '3' } } })]
   const conditions = [{ type: 'PodScheduled', status: 'True' }]
-  node.api.set(pods, { ...podOf({ containers }), status: { conditions } })
+  node.api.set(pods, { ...podWithSpec({ containers }), status: { conditions } })
   await node.run(1000)
   const refused = await node.pod('web')
   t.match(refused?.status, { phase: 'Failed', reason: 'OutOfcpu', conditions })
@@ -29,7 +29,7 @@ t.test(
   'a pod is not rejected for the resources of one that was deleted while the kubelet was down',
   async (t) => {
     const node = await nodeWith()
-    const containers = [containerOf('c', { resources: { requests: { cpu: '1500m' } } })]
+    const containers = [testContainer('c', { resources: { requests: { cpu: '1500m' } } })]
     await node.create('old', { containers })
     await node.run(1000)
     await node.stop()
@@ -55,7 +55,7 @@ t.test('an extended resource is checked against the current Node', async (t) => 
   advertise('2')
   const amounts = { 'example.com/dongle': '2' }
   await node.create('web', {
-    containers: [containerOf('c', { resources: { requests: amounts, limits: amounts } })],
+    containers: [testContainer('c', { resources: { requests: amounts, limits: amounts } })],
   })
   await node.run(1000)
   t.match((await node.pod('web'))?.status, { phase: 'Running' })
@@ -84,9 +84,9 @@ t.test(
     const node = await nodeWith()
     const resizePolicy = [{ resourceName: 'cpu', restartPolicy: 'RestartContainer' }]
     const containers = [
-      containerOf('inherits', { resizePolicy }),
-      containerOf('in-place'),
-      containerOf('own', { resizePolicy, resources: { limits: { cpu: '100m' } } }),
+      testContainer('inherits', { resizePolicy }),
+      testContainer('in-place'),
+      testContainer('own', { resizePolicy, resources: { limits: { cpu: '100m' } } }),
     ]
     await node.create('web', { containers, resources: { limits: { cpu: '500m' } } })
     await node.run(1000)
@@ -103,7 +103,7 @@ t.test(
 
 t.test("a pod's memory limit is not lowered below its usage, and a condition says so", async (t) => {
   const node = await nodeWith()
-  const containers = [containerOf('a'), containerOf('b')]
+  const containers = [testContainer('a'), testContainer('b')]
   await node.create('web', { containers, resources: { limits: { memory: '1000' } } })
   await node.run(1000)
   Object.assign(node.host.runtime, { usage: async () => ({ workingSetBytes: 300 }) })
@@ -126,7 +126,7 @@ t.test("a pod's memory limit is not lowered below its usage, and a condition say
 t.test('a resize is applied if it fits, and otherwise reported as pending', async (t) => {
   const node = await nodeWith()
   const requesting = (cpu: string) => ({
-    containers: [containerOf('c', { resources: { requests: { cpu } } })],
+    containers: [testContainer('c', { resources: { requests: { cpu } } })],
   })
   await node.create('web', requesting('500m'))
   await node.create('other', requesting('1'))
@@ -183,7 +183,7 @@ t.test('memory pressure evicts pods one at a time and rejects BestEffort pods', 
 
 t.test('a shortage of inodes evicts the pod with the most files, and says so', async (t) => {
   const node = await nodeWith()
-  const scratch = { containers: [containerOf('c', { volumeMounts: [{ name: 'e', mountPath: '/e' }] })] }
+  const scratch = { containers: [testContainer('c', { volumeMounts: [{ name: 'e', mountPath: '/e' }] })] }
   for (const name of ['large', 'litter'])
     await node.create(name, { ...scratch, volumes: [{ name: 'e', emptyDir: {} }] })
   node.host.volumes.measure = async (paths, unit) =>
@@ -216,7 +216,7 @@ t.test('a pod for another operating system is refused', async (t) => {
 t.test('a pod with a long grace period does not suspend eviction', async (t) => {
   const node = await nodeWith()
   const lifecycle = { preStop: { sleep: { seconds: 3000 } } }
-  await node.create('slow', { priority: 9, containers: [containerOf('c', { lifecycle })] })
+  await node.create('slow', { priority: 9, containers: [testContainer('c', { lifecycle })] })
   await node.create('batch')
   await node.run(1000)
   await node.api.client.resource(pods, 'default').delete('slow', { gracePeriodSeconds: 3600 })

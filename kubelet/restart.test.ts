@@ -5,7 +5,7 @@ import type { PodSpec } from '../lib/api/types.ts'
 import { AssertionFailed } from '../lib/platform/assert.ts'
 import { SimWorld } from '../lib/platform/sim/index.ts'
 import { createFileCheckpoints } from './host/linux-node-host.ts'
-import { containerOf, podOf } from './testing/pod-fixtures.ts'
+import { testContainer, podWithSpec } from './testing/pod-fixtures.ts'
 import { SimulatedNode } from './testing/simulated-node.ts'
 
 const hourMs = 3_600_000
@@ -33,7 +33,7 @@ async function nodeWithVolumes(spec: Partial<PodSpec> = {}) {
   for (const name of ['first', 'second']) configure(name, 'old')
   await node.start()
   const volumeMounts = volumes.map(({ name }) => ({ name, mountPath: `/${name}` }))
-  await node.create('web', { containers: [containerOf('c', { volumeMounts })], volumes, ...spec })
+  await node.create('web', { containers: [testContainer('c', { volumeMounts })], volumes, ...spec })
   await node.run(1000)
   return { node, contents, configure }
 }
@@ -75,7 +75,7 @@ t.test('a volume whose ConfigMap is gone does not stop the updates of the others
 t.test('a pod with a long grace period gets new tokens while it terminates', async (t) => {
   const lifecycle = { preStop: { sleep: { seconds: 7000 } } }
   const volumeMounts = [{ name: 'token', mountPath: '/token' }]
-  const containers = [containerOf('c', { lifecycle, volumeMounts })]
+  const containers = [testContainer('c', { lifecycle, volumeMounts })]
   const { node, contents } = await nodeWithVolumes({ containers, terminationGracePeriodSeconds: 7200 })
   const token = contents.get('token')
   await node.api.client.resource(pods, 'default').delete('web')
@@ -100,7 +100,7 @@ for (const stepMs of [-2 * hourMs, 2 * hourMs])
 for (const stepMs of [-hourMs, hourMs])
   t.test(`a grace period keeps its length when the clock steps by ${stepMs} ms`, async (t) => {
     const lifecycle = { preStop: { sleep: { seconds: 100 } } }
-    const { node } = await nodeWithVolumes({ containers: [containerOf('c', { lifecycle })] })
+    const { node } = await nodeWithVolumes({ containers: [testContainer('c', { lifecycle })] })
     await node.api.client.resource(pods, 'default').delete('web')
     await node.run(5000)
     stepClock(node, stepMs)
@@ -115,7 +115,7 @@ for (const stepMs of [-hourMs, hourMs])
 t.test('a crashed container restarts after its backoff, although the clock was set back', async (t) => {
   const node = new SimulatedNode()
   await node.start()
-  await node.create('web', { containers: [containerOf('c', { command: ['false'] })] })
+  await node.create('web', { containers: [testContainer('c', { command: ['false'] })] })
   await node.run(5000)
   stepClock(node, -hourMs)
   await node.run(10_000)
@@ -196,7 +196,7 @@ t.test('an eviction survives a power cut, with or without a checkpoint', async (
     const open = () =>
       createFileCheckpoints(world.startProcess({ name: 'n1', machine }).platform, '/checkpoints')
     const checkpoints = open()
-    if (seed % 2n === 0n) await checkpoints.save(podOf({}, 'web'))
+    if (seed % 2n === 0n) await checkpoints.save(podWithSpec({}, 'web'))
     await checkpoints.markEvicted('uid-web')
     world.cutPower(machine)
     t.ok(open().isEvicted('uid-web'))

@@ -35,7 +35,7 @@ import {
   noteChange,
   otherMembers,
   otherVoters,
-  termOf,
+  entryTermAt,
 } from './state.ts'
 import { Progress } from './tracker/progress.ts'
 import type { MemberId, Term } from './types.ts'
@@ -228,7 +228,7 @@ export function stepVoteRequest(state: RaftState, message: VoteRequest): void {
 /** Returns the commit position to include in a vote request or response. */
 export function commitOf(state: RaftState): Pick<VoteResponse, 'commitIndex' | 'commitTerm'> {
   const commitIndex = state.log.firmCommitIndex
-  return { commitIndex, commitTerm: termOf(state.log, commitIndex) }
+  return { commitIndex, commitTerm: entryTermAt(state.log, commitIndex) }
 }
 
 /** Adopts the sender's commit index if this log has the same entry. This is safe in any term or role. */

@@ -15,20 +15,20 @@ import {
   me,
   noCommit,
   other,
-  Subject,
+  CoreUnderTest,
   third,
   vote,
 } from './subject.fixture.ts'
 import { toLogIndex, toMemberId, toTerm } from './types.ts'
 
 void t.test('state: term, vote and log are on stable storage before the response to an RPC', async (t) => {
-  const voter = new Subject().receive(vote(1, [0, 0]))
+  const voter = new CoreUnderTest().receive(vote(1, [0, 0]))
   t.same(voter.take('vote-response'), [], 'the vote waits')
   t.match(voter.sync().take('vote-response'), [{ isGranted: true }])
-  const follower = new Subject().receive(append(1, [0, 0], { entries: entries(1, 1) }))
+  const follower = new CoreUnderTest().receive(append(1, [0, 0], { entries: entries(1, 1) }))
   t.same(follower.take('append-accepted'), [], 'the ack waits')
   t.match(follower.sync().take('append-accepted'), [{ matchIndex: 1 }])
-  const candidate = new Subject()
+  const candidate = new CoreUnderTest()
   candidate.node.campaign(0)
   candidate.settle().receive({
     type: 'vote-response',
@@ -49,7 +49,7 @@ void t.test('state: term, vote and log are on stable storage before the response
 void t.test(
   'AppendEntries 1: an append of an older term is not accepted, and its sender learns the newer one',
   async (t) => {
-    const s = new Subject({ term: 3, terms: [1] })
+    const s = new CoreUnderTest({ term: 3, terms: [1] })
       .receive(append(2, [1, 1], { entries: entries(2, 2) }))
       .sync()
     t.same(s.log, ['1/1'])
@@ -58,7 +58,7 @@ void t.test(
 )
 
 void t.test('AppendEntries 2: rejected when there is no entry prevLogIndex with prevLogTerm', async (t) => {
-  const s = new Subject({ term: 2, terms: [1, 1] })
+  const s = new CoreUnderTest({ term: 2, terms: [1, 1] })
   t.match(s.receive(append(2, [3, 2])).take('append-rejected'), [{ prevIndex: 3, hintIndex: 2, hintTerm: 1 }])
   t.match(s.receive(append(2, [2, 2])).take('append-rejected'), [{ prevIndex: 2, hintIndex: 2, hintTerm: 1 }])
   t.match(
@@ -71,12 +71,14 @@ void t.test('AppendEntries 2: rejected when there is no entry prevLogIndex with 
 })
 
 void t.test('AppendEntries 3: a conflicting entry is deleted with all that follow it', async (t) => {
-  const s = new Subject({ term: 2, terms: [1, 1, 1] }).receive(append(3, [1, 1], { entries: entries(2, 3) }))
+  const s = new CoreUnderTest({ term: 2, terms: [1, 1, 1] }).receive(
+    append(3, [1, 1], { entries: entries(2, 3) }),
+  )
   t.same(s.log, ['1/1', '2/3'])
 })
 
 void t.test('AppendEntries 4: a stale append does not truncate existing entries', async (t) => {
-  const s = new Subject({ term: 1, terms: [1, 1, 1] })
+  const s = new CoreUnderTest({ term: 1, terms: [1, 1, 1] })
     .receive(append(1, [0, 0], { entries: entries(1, 1) }))
     .sync()
   t.same(s.log, ['1/1', '2/1', '3/1'])
@@ -86,7 +88,7 @@ void t.test('AppendEntries 4: a stale append does not truncate existing entries'
 void t.test(
   'AppendEntries 5: the commit index follows the leader up to the last new entry, no further',
   async (t) => {
-    const s = new Subject({ term: 1, terms: [1, 1, 1] })
+    const s = new CoreUnderTest({ term: 1, terms: [1, 1, 1] })
     s.receive(append(2, [0, 0], { entries: entries(1, 1), commitIndex: toLogIndex(3) }))
     t.equal(s.commitIndex, 1, 'entries 2 and 3 are not known to be the leader’s')
     s.receive({
@@ -104,14 +106,14 @@ void t.test(
 )
 
 void t.test('RequestVote 1: no vote for a candidate of an older term', async (t) => {
-  const s = new Subject({ term: 3 }).receive(vote(2, [9, 2])).sync()
+  const s = new CoreUnderTest({ term: 3 }).receive(vote(2, [9, 2])).sync()
   t.notOk(s.take('vote-response').some(({ isGranted }) => isGranted))
 })
 
 void t.test(
   'RequestVote 2: one vote per term, first come first served, repeatable for the same candidate',
   async (t) => {
-    const s = new Subject()
+    const s = new CoreUnderTest()
     t.match(
       s
         .receive(vote(1, [0, 0]))
@@ -133,7 +135,7 @@ void t.test(
         .take('vote-response'),
       [{ to: '2', isGranted: true }],
     )
-    const restarted = new Subject({ term: 1, vote: '2' })
+    const restarted = new CoreUnderTest({ term: 1, vote: '2' })
       .receive(vote(1, [0, 0], { from: third } as object))
       .sync()
     t.match(restarted.take('vote-response'), [{ isGranted: false }], 'after a restart too')
@@ -142,7 +144,7 @@ void t.test(
 
 void t.test('RequestVote 2: the log of the candidate must be at least as up to date', async (t) => {
   const grants = (last: readonly [number, number]) => {
-    const s = new Subject({ term: 3, terms: [1, 2, 2] }).receive(vote(4, last)).sync()
+    const s = new CoreUnderTest({ term: 3, terms: [1, 2, 2] }).receive(vote(4, last)).sync()
     return s.take('vote-response').some(({ isGranted }) => isGranted)
   }
   t.notOk(grants([2, 2]), 'shorter')
@@ -153,7 +155,7 @@ void t.test('RequestVote 2: the log of the candidate must be at least as up to d
 })
 
 void t.test('all servers: committed entries are applied once, in order', async (t) => {
-  const s = new Subject()
+  const s = new CoreUnderTest()
     .receive(append(1, [0, 0], { entries: entries(1, 1, 1), commitIndex: toLogIndex(1) }))
     .sync()
   t.same(s.applied, [1])
@@ -162,18 +164,18 @@ void t.test('all servers: committed entries are applied once, in order', async (
 })
 
 void t.test('all servers: a higher term converts any role to follower', async (t) => {
-  const leader = new Subject().lead()
+  const leader = new CoreUnderTest().lead()
   t.equal(leader.role, 'leader')
   leader.receive({ type: 'stale-term', from: third, to: me, term: toTerm(7) })
   t.same([leader.role, leader.term], ['follower', 7])
-  const follower = new Subject().receive(append(5, [0, 0]))
+  const follower = new CoreUnderTest().receive(append(5, [0, 0]))
   t.same([follower.role, follower.term], ['follower', 5])
 })
 
 void t.test(
   'followers: campaign after an election timeout with no leader contact and no vote granted',
   async (t) => {
-    const s = new Subject().receive(append(1, [0, 0])).sync()
+    const s = new CoreUnderTest().receive(append(1, [0, 0])).sync()
     s.pass(175)
     t.equal(s.role, 'follower')
     s.receive({
@@ -211,7 +213,7 @@ void t.test('followers: election timeouts are randomized', async (t) => {
 })
 
 void t.test('candidates: increment the term, vote for self and request votes from all peers', async (t) => {
-  const s = new Subject({ term: 4, terms: [4] })
+  const s = new CoreUnderTest({ term: 4, terms: [4] })
   s.node.campaign(0)
   s.settle().take('vote')
   s.receive({
@@ -260,7 +262,7 @@ void t.test('candidates: become leader with a majority, counting each voter once
 })
 
 void t.test('candidates: a vote of an older election does not count', async (t) => {
-  const s = new Subject({ term: 5 })
+  const s = new CoreUnderTest({ term: 5 })
   s.node.campaign(0)
   s.settle()
     .receive({
@@ -305,7 +307,7 @@ void t.test('candidates: a vote of an older election does not count', async (t) 
 })
 
 void t.test('candidates: convert to follower on an append from a new leader', async (t) => {
-  const s = new Subject()
+  const s = new CoreUnderTest()
   s.node.campaign(0)
   s.settle()
     .receive({
@@ -324,7 +326,7 @@ void t.test('candidates: convert to follower on an append from a new leader', as
 })
 
 void t.test('candidates: campaign again when the election times out', async (t) => {
-  const s = new Subject()
+  const s = new CoreUnderTest()
   s.node.campaign(0)
   s.settle()
     .receive({
@@ -347,14 +349,14 @@ void t.test('candidates: campaign again when the election times out', async (t) 
 })
 
 void t.test('leaders: contact all peers upon election and send heartbeats while idle', async (t) => {
-  const s = new Subject().lead()
+  const s = new CoreUnderTest().lead()
   t.match(s.take('append'), [{ to: '2' }, { to: '3' }])
   s.pass(50)
   t.match(s.take('heartbeat'), [{ to: '2' }, { to: '3' }])
 })
 
 void t.test('leaders: append a command and respond once it is applied', async (t) => {
-  const s = new Subject().lead().sync()
+  const s = new CoreUnderTest().lead().sync()
   const result = s.node.propose(new TextEncoder().encode('x'))
   t.match(result, { accepted: true, term: 1, index: 2 })
   s.sync()
@@ -366,7 +368,7 @@ void t.test('leaders: append a command and respond once it is applied', async (t
 void t.test(
   'leaders: send entries from nextIndex, and update nextIndex and matchIndex on success',
   async (t) => {
-    const s = new Subject().lead().sync()
+    const s = new CoreUnderTest().lead().sync()
     s.receive(accepted(other, 1, 1)).take('append')
     s.node.propose(new TextEncoder().encode('x'))
     s.settle()
@@ -385,7 +387,7 @@ void t.test(
 )
 
 void t.test('leaders: decrease nextIndex and retry on rejection', async (t) => {
-  const s = new Subject({ term: 2, terms: [1, 1, 2, 2] }).lead().sync()
+  const s = new CoreUnderTest({ term: 2, terms: [1, 1, 2, 2] }).lead().sync()
   s.take('append')
   const term = s.term
   s.receive({
@@ -405,7 +407,7 @@ void t.test('leaders: decrease nextIndex and retry on rejection', async (t) => {
 })
 
 void t.test('leaders: an entry of an earlier term is not committed by counting', async (t) => {
-  const s = new Subject({ term: 2, terms: [1, 2] }).lead().sync()
+  const s = new CoreUnderTest({ term: 2, terms: [1, 2] }).lead().sync()
   s.receive(accepted(other, s.term, 2))
   t.equal(s.commitIndex, 0)
   s.receive(accepted(other, s.term, 3))
@@ -413,7 +415,7 @@ void t.test('leaders: an entry of an earlier term is not committed by counting',
 })
 
 void t.test('leaders: an ack from an earlier term is ignored', async (t) => {
-  const s = new Subject({ term: 2 }).lead().sync()
+  const s = new CoreUnderTest({ term: 2 }).lead().sync()
   s.receive(accepted(other, 2, 1))
   t.equal(s.commitIndex, 0)
 })

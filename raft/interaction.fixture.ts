@@ -12,11 +12,11 @@ import { initialConfState } from './conf-change.ts'
 import type { Message } from './message.ts'
 import type { RawMember } from './raw-cluster.fixture.ts'
 import { describeMessage, RawCluster } from './raw-cluster.fixture.ts'
-import type { CoreOptions } from './state.ts'
+import type { RaftCoreOptions } from './state.ts'
 import type { Entry, MemberId } from './types.ts'
 import { toLogIndex, toMemberId, toTerm } from './types.ts'
 
-const defaults: CoreOptions = {
+const defaults: RaftCoreOptions = {
   heartbeatMs: 50,
   electionTimeoutMs: 200,
   maxMessageBytes: 100_000,

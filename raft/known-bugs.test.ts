@@ -1,7 +1,7 @@
 /** Reproduces bugs of other Raft implementations as interaction scripts. See store/README.md. */
 import t from 'tap'
 import { runInteraction } from './interaction.fixture.ts'
-import { append, entries, me, other, Subject, vote } from './subject.fixture.ts'
+import { append, entries, me, other, CoreUnderTest, vote } from './subject.fixture.ts'
 import { initialConfState } from './conf-change.ts'
 import { toLogIndex, toTerm } from './types.ts'
 
@@ -190,7 +190,7 @@ void t.test('async-raft: a read needs a full majority', async (t) => {
 void t.test(
   'async-raft: an append that starts before the commit index removes no committed entry',
   async (t) => {
-    const follower = new Subject({ term: 2, terms: [1, 1, 2, 2] }).receive(
+    const follower = new CoreUnderTest({ term: 2, terms: [1, 1, 2, 2] }).receive(
       append(2, [4, 2], { commitIndex: toLogIndex(4) }),
     )
     for (const old of [append(2, [1, 1], { entries: entries(2, 1) }), append(2, [2, 1])])
@@ -200,7 +200,7 @@ void t.test(
 )
 
 void t.test('async-raft: nothing is applied during a snapshot install', async (t) => {
-  const follower = new Subject({ term: 1, terms: [1, 1] })
+  const follower = new CoreUnderTest({ term: 1, terms: [1, 1] })
   const meta = { index: toLogIndex(9), term: toTerm(1), confState: initialConfState([me, other]) }
   follower.receive({ type: 'snapshot', from: other, to: me, term: toTerm(1), meta })
   follower.receive(append(1, [2, 1], { commitIndex: toLogIndex(2) })).sync()
@@ -212,7 +212,8 @@ void t.test('async-raft: nothing is applied during a snapshot install', async (t
 
 void t.test('async-raft: the term of the last entry outweighs the length of the log', async (t) => {
   const respond = (last: readonly [number, number]) =>
-    new Subject({ term: 5, terms: [1, 5] }).receive(vote(6, last)).sync().take('vote-response')[0]?.isGranted
+    new CoreUnderTest({ term: 5, terms: [1, 5] }).receive(vote(6, last)).sync().take('vote-response')[0]
+      ?.isGranted
   t.same([respond([9, 4]), respond([2, 5])], [false, true])
 })
 

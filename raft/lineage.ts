@@ -26,7 +26,7 @@ export interface Epoch extends LogPosition {
 /** Epochs in log order. Nothing is known about entries before the first epoch. */
 export type Lineage = readonly Epoch[]
 
-export interface History {
+export interface LineageHistory {
   /** The lineage of the whole log, including its uncommitted entries. */
   readonly lineage: Lineage
   readonly commitIndex: LogIndex
@@ -37,7 +37,7 @@ const epochsMax = 1000
 const incarnationBytes = 4
 
 /** Returns the first index at which the histories are proven to have forked, if there is one. */
-export function findFork(one: History, other: History): LogIndex | undefined {
+export function findFork(one: LineageHistory, other: LineageHistory): LogIndex | undefined {
   const committed = firstDifference(one.lineage, other.lineage, Math.min(one.commitIndex, other.commitIndex))
   if (committed !== undefined) return committed
   // Also look for two leaders of one term, even among uncommitted entries. The consistency check of appends

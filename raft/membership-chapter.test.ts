@@ -10,12 +10,12 @@ import { initialConfState } from './conf-change.ts'
 import * as joint from './quorum/joint.ts'
 import type { RawMember } from './raw-cluster.fixture.ts'
 import { RawCluster } from './raw-cluster.fixture.ts'
-import type { CoreOptions } from './state.ts'
+import type { RaftCoreOptions } from './state.ts'
 import { noCommit } from './subject.fixture.ts'
 import type { ConfState, MemberId } from './types.ts'
 import { toMemberId, toTerm } from './types.ts'
 
-const core: CoreOptions = {
+const core: RaftCoreOptions = {
   heartbeatMs: 50,
   electionTimeoutMs: 200,
   maxMessageBytes: 100_000,

@@ -5,19 +5,19 @@
  *
  * Source: Raft paper, Figure 2; dissertation 3.10 (transfer), 6.4 (reads), 9.6 (pre-vote).
  */
-import type { History } from './lineage.ts'
+import type { LineageHistory } from './lineage.ts'
 import type { ProposeResult } from './raft-node.ts'
 import type { SnapshotMeta } from './state-machine.ts'
 import type { Entry, LogIndex, MemberId, Term } from './types.ts'
 
-export interface Envelope {
+export interface MessageEnvelope {
   readonly from: MemberId
   readonly to: MemberId
   readonly term: Term
 }
 
 /** Entries that follow `prevIndex`. An empty append is a probe or a commit index update. */
-export interface AppendRequest extends Envelope {
+export interface AppendRequest extends MessageEnvelope {
   readonly type: 'append'
   readonly prevIndex: LogIndex
   readonly prevTerm: Term
@@ -26,7 +26,7 @@ export interface AppendRequest extends Envelope {
 }
 
 /** The follower's log matches the leader's up to `matchIndex`. Sent only once those entries are durable. */
-export interface AppendAccepted extends Envelope {
+export interface AppendAccepted extends MessageEnvelope {
   readonly type: 'append-accepted'
   readonly matchIndex: LogIndex
 }
@@ -35,7 +35,7 @@ export interface AppendAccepted extends Envelope {
  * The follower has no entry (`prevIndex`, `prevTerm`). The hint is its last entry at or before `prevIndex`
  * whose term is at most `prevTerm`. No later entry can match.
  */
-export interface AppendRejected extends Envelope {
+export interface AppendRejected extends MessageEnvelope {
   readonly type: 'append-rejected'
   readonly prevIndex: LogIndex
   readonly hintIndex: LogIndex
@@ -43,7 +43,7 @@ export interface AppendRejected extends Envelope {
 }
 
 /** Keeps followers from campaigning. `readId` identifies the current read round, or is 0 if there is none. */
-export interface Heartbeat extends Envelope {
+export interface Heartbeat extends MessageEnvelope {
   readonly type: 'heartbeat'
   readonly commitIndex: LogIndex
   readonly readId: number
@@ -60,7 +60,7 @@ export interface HeartbeatTiming {
   readonly quietMs: number
 }
 
-export interface HeartbeatResponse extends Envelope {
+export interface HeartbeatResponse extends MessageEnvelope {
   readonly type: 'heartbeat-response'
   readonly readId: number
   /** The follower's commit index, so that the leader can detect a missed update. */
@@ -69,7 +69,7 @@ export interface HeartbeatResponse extends Envelope {
   readonly timing?: Omit<HeartbeatTiming, 'quietMs'> | undefined
 }
 
-export interface VoteRequest extends Envelope {
+export interface VoteRequest extends MessageEnvelope {
   readonly type: 'vote'
   readonly isPre: boolean
   /** The leader requested this election, so the recent-leader rule does not apply. */
@@ -85,7 +85,7 @@ export interface VoteRequest extends Envelope {
   readonly commitTerm: Term
 }
 
-export interface VoteResponse extends Envelope {
+export interface VoteResponse extends MessageEnvelope {
   readonly type: 'vote-response'
   readonly isPre: boolean
   readonly isGranted: boolean
@@ -99,28 +99,28 @@ export interface VoteResponse extends Envelope {
 }
 
 /** A snapshot has been fully received on the snapshot channel and is ready to install. */
-export interface SnapshotArrived extends Envelope {
+export interface SnapshotArrived extends MessageEnvelope {
   readonly type: 'snapshot'
   readonly meta: SnapshotMeta
 }
 
 /** Sent to a leader of an older term to make it step down. */
-export interface StaleTerm extends Envelope {
+export interface StaleTerm extends MessageEnvelope {
   readonly type: 'stale-term'
 }
 
 /** Tells the target of a leadership transfer to campaign immediately. */
-export interface TimeoutNow extends Envelope {
+export interface TimeoutNow extends MessageEnvelope {
   readonly type: 'timeout-now'
 }
 
 /** A follower's request for a read index. A sender never reuses a `requestId`. */
-export interface ReadIndexRequest extends Envelope {
+export interface ReadIndexRequest extends MessageEnvelope {
   readonly type: 'read-index'
   readonly requestId: number
 }
 
-export interface ReadIndexResponse extends Envelope {
+export interface ReadIndexResponse extends MessageEnvelope {
   readonly type: 'read-index-response'
   readonly requestId: number
   readonly index: LogIndex
@@ -141,27 +141,27 @@ export type Message =
   | ReadIndexResponse
 
 /** A command forwarded to the leader. A sender never reuses a `requestId`. */
-export interface Forward extends Envelope {
+export interface Forward extends MessageEnvelope {
   readonly type: 'forward'
   readonly requestId: number
   readonly data: Uint8Array
 }
 
 /** The position of a forwarded command in the log, or the reason it was rejected. */
-export interface Forwarded extends Envelope {
+export interface Forwarded extends MessageEnvelope {
   readonly type: 'forwarded'
   readonly requestId: number
   readonly result: ProposeResult
 }
 
 /** An opaque request from one member's store to another's. A sender never reuses a `requestId`. */
-export interface PeerRequest extends Envelope {
+export interface PeerRequest extends MessageEnvelope {
   readonly type: 'peer-request'
   readonly requestId: number
   readonly data: Uint8Array
 }
 
-export interface PeerResponse extends Envelope {
+export interface PeerResponse extends MessageEnvelope {
   readonly type: 'peer-response'
   readonly requestId: number
   readonly data: Uint8Array
@@ -171,13 +171,13 @@ export interface PeerResponse extends Envelope {
 export type DriverMessage = Forward | Forwarded | PeerRequest | PeerResponse
 
 /** See `driver/fork-guard.ts`. Sent only to peers at protocol level 3 or above. */
-export interface HistoryAnnouncement extends Envelope, History {
+export interface HistoryAnnouncement extends MessageEnvelope, LineageHistory {
   readonly type: 'history'
   readonly isLeader: boolean
 }
 
 /** Asks a leader to announce its history again. */
-interface HistoryRequest extends Envelope {
+interface HistoryRequest extends MessageEnvelope {
   readonly type: 'history-request'
 }
 

@@ -3,7 +3,7 @@
  * leader, 2 is in the fastest quorum, and 3 may lag as long as 2 responds.
  */
 import t from 'tap'
-import { accepted, me, other, Subject, third } from './subject.fixture.ts'
+import { accepted, me, other, CoreUnderTest, third } from './subject.fixture.ts'
 import { type MemberId, toLogIndex } from './types.ts'
 
 const pacingDelayMs = 5
@@ -22,7 +22,10 @@ interface Written {
  * Proposes entries while the peers respond immediately, and returns the appends sent. `2:7` is entry 7 to
  * member 2, `3:7-9` is three entries in one append, and `2:` is only a commit index.
  */
-function write(s: Subject, { everyMs, forMs, bytes = 1, silent, clientAt }: Written): readonly string[] {
+function write(
+  s: CoreUnderTest,
+  { everyMs, forMs, bytes = 1, silent, clientAt }: Written,
+): readonly string[] {
   const sent: string[] = []
   for (let ms = 0; ms < forMs; ms += 1) {
     s.nowMs += 1
@@ -45,8 +48,8 @@ function write(s: Subject, { everyMs, forMs, bytes = 1, silent, clientAt }: Writ
 }
 
 /** Returns a leader that has appended an entry every 2 ms, up to entry 21. */
-function steady(): Subject {
-  const s = new Subject({}, { pacingDelayMs }).lead().sync()
+function steady(): CoreUnderTest {
+  const s = new CoreUnderTest({}, { pacingDelayMs }).lead().sync()
   write(s, { everyMs: 2, forMs: 40 })
   return s
 }
@@ -91,7 +94,7 @@ t.test('large entries are not deferred', async (t) => {
 })
 
 t.test('large entries held back by the inflight limit are sent as soon as it allows', async (t) => {
-  const s = new Subject({}, { pacingDelayMs, maxInflightMessages: 2 }).lead().sync()
+  const s = new CoreUnderTest({}, { pacingDelayMs, maxInflightMessages: 2 }).lead().sync()
   write(s, { everyMs: 2, forMs: 40 })
   const sent = write(s, { everyMs: 2, forMs: 10, bytes: 20_000, silent: third })
   t.same(
@@ -124,7 +127,7 @@ t.test('an unresponsive peer is replaced in the fastest quorum', async (t) => {
   t.equal(s.commitIndex, s.node.status().log.lastIndex)
 })
 
-function progressOf(s: Subject) {
+function progressOf(s: CoreUnderTest) {
   const { role } = s.node.status()
   if (role.kind !== 'leader') throw new Error(`${me} does not lead`)
   return [...role.progress.values()]

@@ -5,11 +5,21 @@
 import t from 'tap'
 import { initialConfState } from './conf-change.ts'
 import type { Message } from './message.ts'
-import { accepted, append, entries, me, noCommit, other, Subject, third, vote } from './subject.fixture.ts'
+import {
+  accepted,
+  append,
+  entries,
+  me,
+  noCommit,
+  other,
+  CoreUnderTest,
+  third,
+  vote,
+} from './subject.fixture.ts'
 import { toLogIndex, toTerm } from './types.ts'
 
 const sixCommitted = () =>
-  new Subject({ term: 2, terms: [1, 1, 2, 2, 2, 2] }).receive(
+  new CoreUnderTest({ term: 2, terms: [1, 1, 2, 2, 2, 2] }).receive(
     append(2, [6, 2], { commitIndex: toLogIndex(3) }),
   )
 
@@ -26,7 +36,7 @@ function snapshot(term: number, [index, indexTerm]: readonly [number, number]): 
 void t.test(
   'Figure 2, state: a new leader initializes nextIndex from its log and matchIndex to 0',
   async (t) => {
-    const leader = new Subject({ term: 1, terms: [1, 1, 1] }).lead()
+    const leader = new CoreUnderTest({ term: 1, terms: [1, 1, 1] }).lead()
     const { role } = leader.node.status()
     t.equal(role.kind, 'leader')
     if (role.kind !== 'leader') return
@@ -58,7 +68,7 @@ void t.test('Figure 2, state: the commit index never decreases', async (t) => {
 
 void t.test('5.1: leaders and followers reject requests from an older term', async (t) => {
   const old = vote(1, [9, 9], { isPre: true })
-  for (const subject of [new Subject({ term: 3 }), new Subject({ term: 3 }).lead()]) {
+  for (const subject of [new CoreUnderTest({ term: 3 }), new CoreUnderTest({ term: 3 }).lead()]) {
     const { term } = subject
     subject.sentMessages.splice(0)
     subject.receive(old)
@@ -70,7 +80,7 @@ void t.test('5.1: leaders and followers reject requests from an older term', asy
 })
 
 void t.test('5.2: a candidate yields to a leader of the same term, but not of an older term', async (t) => {
-  const candidate = new Subject({ term: 1 })
+  const candidate = new CoreUnderTest({ term: 1 })
   candidate.node.campaign(0)
   candidate.settle()
   candidate
@@ -92,7 +102,7 @@ void t.test('5.2: a candidate yields to a leader of the same term, but not of an
 })
 
 void t.test('5.3: one rejection takes the leader past all entries of a conflicting term', async (t) => {
-  const leader = new Subject({ term: 6, terms: [1, 1, 1, 4, 4, 5, 5, 6, 6, 6] }).lead()
+  const leader = new CoreUnderTest({ term: 6, terms: [1, 1, 1, 4, 4, 5, 5, 6, 6, 6] }).lead()
   leader.sentMessages.splice(0)
   // The follower's log has the terms 1 1 1 4, so its hint is its last entry.
   leader.receive({
@@ -108,7 +118,7 @@ void t.test('5.3: one rejection takes the leader past all entries of a conflicti
 })
 
 void t.test('5.4.1: logs are compared by last term, then by length', async (t) => {
-  const voter = () => new Subject({ term: 3, terms: [1, 1, 3] })
+  const voter = () => new CoreUnderTest({ term: 3, terms: [1, 1, 3] })
   const voteFor = (last: readonly [number, number]) => {
     const [response] = voter().receive(vote(4, last)).sync().take('vote-response')
     return response?.isGranted
@@ -119,7 +129,7 @@ void t.test('5.4.1: logs are compared by last term, then by length', async (t) =
 void t.test(
   '5.4.2: an entry from an earlier term commits only with an entry from the current term',
   async (t) => {
-    const leader = new Subject({ term: 2, terms: [1, 2] }).lead().sync()
+    const leader = new CoreUnderTest({ term: 2, terms: [1, 2] }).lead().sync()
     leader.receive(accepted(other, 3, 2))
     t.equal(leader.commitIndex, 0, 'two of three have entry 2, which is of term 2')
     leader.receive(accepted(other, 3, 3))
@@ -128,7 +138,7 @@ void t.test(
 )
 
 void t.test('5.5: duplicate vote requests and appends get a response but take effect once', async (t) => {
-  const voter = new Subject()
+  const voter = new CoreUnderTest()
     .receive(vote(1, [0, 0]))
     .receive(vote(1, [0, 0]))
     .sync()
@@ -148,7 +158,7 @@ void t.test('5.5: duplicate vote requests and appends get a response but take ef
 void t.test(
   '7, InstallSnapshot 1: a stale sender learns the new term, but unlike in the paper its snapshot is installed',
   async (t) => {
-    const follower = new Subject({ term: 5, terms: [1] }).receive(snapshot(4, [9, 4]))
+    const follower = new CoreUnderTest({ term: 5, terms: [1] }).receive(snapshot(4, [9, 4]))
     t.match(follower.take('stale-term'), [{ to: other, term: 5 }])
     t.match(follower.installing, { index: 9, term: 4 }, 'a snapshot contains only committed entries')
   },
@@ -177,7 +187,7 @@ void t.test('7, InstallSnapshot 7: a log without the last entry of the snapshot 
 })
 
 void t.test('7, InstallSnapshot 8: the configuration is loaded from the snapshot', async (t) => {
-  const follower = new Subject().receive(snapshot(1, [9, 1]))
+  const follower = new CoreUnderTest().receive(snapshot(1, [9, 1]))
   follower.node.snapshotInstalled()
   follower.settle()
   t.same(follower.node.status().confState, initialConfState([me, other]))
@@ -193,7 +203,7 @@ void t.test('7: a snapshot older than the commit index is acknowledged and ignor
 })
 
 void t.test('8: a follower rejects commands and names the leader', async (t) => {
-  const follower = new Subject().receive(append(1, [0, 0]))
+  const follower = new CoreUnderTest().receive(append(1, [0, 0]))
   t.same(follower.node.propose(new Uint8Array(1)), {
     accepted: false,
     reason: 'not-leader',
@@ -202,7 +212,7 @@ void t.test('8: a follower rejects commands and names the leader', async (t) => 
 })
 
 void t.test('8: a new leader commits an empty entry before serving reads', async (t) => {
-  const leader = new Subject({ term: 1, terms: [1, 1] })
+  const leader = new CoreUnderTest({ term: 1, terms: [1, 1] })
   leader.node.readIndex(7)
   leader.lead().sync()
   t.same(leader.log, ['1/1', '2/1', '3/2'])
@@ -231,7 +241,7 @@ void t.test('8: a new leader commits an empty entry before serving reads', async
 })
 
 void t.test('8: a read waits for a majority to acknowledge a heartbeat sent after it arrived', async (t) => {
-  const leader = new Subject().lead().sync()
+  const leader = new CoreUnderTest().lead().sync()
   leader.receive(accepted(other, 1, 1)).receive(accepted(third, 1, 1))
   leader.pass(50).sentMessages.splice(0)
   const respond = (readId: number) =>

@@ -7,11 +7,11 @@ import { seededRandom } from '../lib/platform/random.ts'
 import { initialConfState } from './conf-change.ts'
 import type { Message } from './message.ts'
 import { ModelDisk } from './model/disk.ts'
-import { type MemberState, memberStateOf, RaftSafety } from './model/safety.ts'
+import { type ObservedMemberState, memberStateOf, RaftSafety } from './model/safety.ts'
 import { type DiskWrite, RawNode, type Ready } from './raw-node.ts'
 import type { SnapshotMeta } from './state-machine.ts'
 import type { LeadershipChange } from './raft-node.ts'
-import type { CoreOptions } from './state.ts'
+import type { RaftCoreOptions } from './state.ts'
 import { type ConfState, type Entry, type LogIndex, type MemberId, toLogIndex, toTerm } from './types.ts'
 
 /** A member's persistent state, and its core while it is running. */
@@ -20,7 +20,7 @@ export class RawMember {
   readonly disk: ModelDisk
   node: RawNode | undefined
   /** The member's state at the oracle's last check since it was started. */
-  observed: MemberState | undefined
+  observed: ObservedMemberState | undefined
   heldMessages: { readonly after: number; readonly messages: readonly Message[] }[] = []
   durableSequence = 0
   /** The state machine's last applied entry. */
@@ -42,7 +42,7 @@ export class RawMember {
 
 export interface RawClusterOptions {
   readonly seed: bigint
-  readonly core: CoreOptions
+  readonly core: RaftCoreOptions
   readonly voters: readonly MemberId[]
   readonly learners?: readonly MemberId[]
   /** Receives one line per event. */

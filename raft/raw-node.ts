@@ -44,14 +44,14 @@ import {
 } from './roles/leader.ts'
 import { snapshotInstalled, snapshotRefused, stepSnapshot } from './snapshot.ts'
 import type { AppliedEntry, SnapshotMeta } from './state-machine.ts'
-import type { CoreOptions, RaftState } from './state.ts'
+import type { RaftCoreOptions, RaftState } from './state.ts'
 import { emptyOutbox, leaderIdOf, longestElectionTimeoutMs, quietUntilMs } from './state.ts'
 import { Timing } from './timing.ts'
 import type { ConfState, Entry, HardState, LogIndex, LogPosition, MemberId, Term } from './types.ts'
 import { toLogIndex, toTerm } from './types.ts'
 
 /** The state read from disk at startup. A new member has zero values and no entries. */
-export interface Restored {
+export interface RestoredState {
   readonly hardState: HardState
   /** The position just before `entries`. */
   readonly offset: LogPosition
@@ -130,9 +130,9 @@ export class RawNode {
 
   constructor(options: {
     readonly id: MemberId
-    readonly core: CoreOptions
+    readonly core: RaftCoreOptions
     readonly random: Random
-    readonly restored: Restored
+    readonly restored: RestoredState
     readonly nowMs: number
     /** If undefined, the whole log is kept in memory. */
     readonly storage?: LogStorage
@@ -564,7 +564,7 @@ export class RawNode {
 }
 
 /** Returns the initial state of a new member. */
-export function initialState(confState: ConfState): Restored {
+export function initialState(confState: ConfState): RestoredState {
   return {
     hardState: { term: toTerm(0), vote: undefined, commitIndex: toLogIndex(0) },
     offset: { index: toLogIndex(0), term: toTerm(0) },

@@ -11,7 +11,7 @@ import { sometimes } from '../lib/platform/instrumentation/coverage.ts'
 import type { AppendAccepted, AppendRejected, HeartbeatResponse } from './message.ts'
 import * as joint from './quorum/joint.ts'
 import type { LeaderRole, RaftState } from './state.ts'
-import { termOf } from './state.ts'
+import { entryTermAt } from './state.ts'
 import type { Progress } from './tracker/progress.ts'
 import type { Entry, LogIndex, MemberId } from './types.ts'
 import { toLogIndex } from './types.ts'
@@ -139,7 +139,7 @@ export function advanceCommit(state: RaftState, leader: LeaderRole): boolean {
     id === state.id ? log.stableIndex : (leader.progress.get(id)?.matchIndex ?? toLogIndex(0))
   const candidate = joint.committedIndex(state.confState, matchIndexOf)
   if (candidate <= log.commitIndex || candidate > log.lastIndex) return false
-  if (termOf(log, candidate) !== state.term) {
+  if (entryTermAt(log, candidate) !== state.term) {
     sometimes('raft: an entry of an earlier term is on a quorum but not committed')
     return false
   }

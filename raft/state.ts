@@ -19,7 +19,7 @@ import type { Progress } from './tracker/progress.ts'
 import type { ConfState, LogIndex, MemberId, Term } from './types.ts'
 
 /** The core's limits and timeouts. All times use the monotonic clock. */
-export interface CoreOptions extends TimingOptions {
+export interface RaftCoreOptions extends TimingOptions {
   readonly maxMessageBytes: number
   readonly maxInflightMessages: number
   readonly maxInflightBytes: number
@@ -92,7 +92,7 @@ export interface LeaderRole {
   lastReadId: number
 }
 
-export type Role = FollowerRole | CandidateRole | LeaderRole
+export type RoleState = FollowerRole | CandidateRole | LeaderRole
 
 /** Pending outputs, in order. Drained by `ready`. */
 export interface Outbox {
@@ -109,13 +109,13 @@ export interface Outbox {
 
 export interface RaftState {
   readonly id: MemberId
-  readonly options: CoreOptions
+  readonly options: RaftCoreOptions
   readonly random: Random
   readonly timing: Timing
   readonly log: RaftLog
   term: Term
   vote: MemberId | undefined
-  role: Role
+  role: RoleState
   confState: ConfState
   /** The index of the last applied membership change. */
   confIndex: LogIndex
@@ -195,6 +195,6 @@ export function noteChange(state: RaftState, reason: string): void {
 }
 
 /** Returns the term at `index`, which must be in the log. */
-export function termOf(log: RaftLog, index: LogIndex): Term {
+export function entryTermAt(log: RaftLog, index: LogIndex): Term {
   return defined(log.termAt(index), `term of entry ${index}`)
 }

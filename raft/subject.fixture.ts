@@ -4,11 +4,11 @@ import { initialConfState } from './conf-change.ts'
 import type { Message } from './message.ts'
 import type { Ready } from './raw-node.ts'
 import { initialState, RawNode } from './raw-node.ts'
-import type { CoreOptions } from './state.ts'
+import type { RaftCoreOptions } from './state.ts'
 import type { Entry, LogIndex, Term } from './types.ts'
 import { toLogIndex, toMemberId, toTerm } from './types.ts'
 
-export const core: CoreOptions = {
+export const core: RaftCoreOptions = {
   heartbeatMs: 50,
   electionTimeoutMs: 200,
   maxMessageBytes: 100_000,
@@ -29,10 +29,13 @@ export function entries(first: number, ...terms: readonly number[]): readonly En
   })
 }
 
-export type Draft<M extends Message['type']> = Omit<Extract<Message, { type: M }>, 'from' | 'to' | 'type'>
+export type MessageDraft<M extends Message['type']> = Omit<
+  Extract<Message, { type: M }>,
+  'from' | 'to' | 'type'
+>
 
 /** A core, its manually synced disk, and the messages it has sent. */
-export class Subject {
+export class CoreUnderTest {
   readonly node: RawNode
   nowMs = 0
   readonly sentMessages: Message[] = []
@@ -45,7 +48,7 @@ export class Subject {
 
   constructor(
     disk: { term?: number; vote?: string; terms?: readonly number[] } = {},
-    options: Partial<CoreOptions> = {},
+    options: Partial<RaftCoreOptions> = {},
   ) {
     const { term = 0, vote, terms = [] } = disk
     const fresh = initialState(initialConfState([me, other, third]))
@@ -160,7 +163,7 @@ export class Subject {
 export function append(
   term: number,
   prev: readonly [number, number],
-  rest: Partial<Draft<'append'>> = {},
+  rest: Partial<MessageDraft<'append'>> = {},
 ): Message {
   const [prevIndex, prevTerm] = prev
   return {
@@ -179,7 +182,7 @@ export function append(
 export function vote(
   term: number,
   last: readonly [number, number],
-  rest: Partial<Draft<'vote'>> = {},
+  rest: Partial<MessageDraft<'vote'>> = {},
 ): Message {
   const [lastIndex, lastTerm] = last
   return {

@@ -27,17 +27,17 @@ import type { PodInfo } from './cache/pod-info.ts'
 import type { Extenders } from './extenders/extenders.ts'
 import type { CycleState } from './framework/cycle-state.ts'
 import type { Framework } from './framework/framework.ts'
-import type { Rejection } from './framework/rejection.ts'
+import type { SchedulingRejection } from './framework/rejection.ts'
 import type { SchedulerApi } from './scheduler-api.ts'
 
 export type BindingOutcome =
   | { readonly kind: 'bound' }
   | { readonly kind: 'bound-elsewhere'; readonly nodeName: string }
   | { readonly kind: 'gone' }
-  | { readonly kind: 'rejected'; readonly rejection: Rejection }
+  | { readonly kind: 'rejected'; readonly rejection: SchedulingRejection }
   | { readonly kind: 'failed'; readonly error: Error }
 
-export interface Binding {
+export interface BindingAttempt {
   readonly framework: Framework
   readonly extenders: Extenders
   readonly state: CycleState
@@ -49,7 +49,7 @@ export interface Binding {
 }
 
 /** @throws only the signal's reason, in which case the outcome is unknown */
-export async function bindPod(binding: Binding, signal: AbortSignal): Promise<BindingOutcome> {
+export async function bindPod(binding: BindingAttempt, signal: AbortSignal): Promise<BindingOutcome> {
   const { framework, state, pod, nodeName } = binding
   try {
     const rejection =
@@ -66,7 +66,11 @@ export async function bindPod(binding: Binding, signal: AbortSignal): Promise<Bi
   return { kind: 'bound' }
 }
 
-async function bind(binding: Binding, signal: AbortSignal, isRepeated = false): Promise<BindingOutcome> {
+async function bind(
+  binding: BindingAttempt,
+  signal: AbortSignal,
+  isRepeated = false,
+): Promise<BindingOutcome> {
   const { framework, state, pod, nodeName } = binding
   const binder = binding.extenders.binderOf(pod)
   try {
@@ -80,7 +84,11 @@ async function bind(binding: Binding, signal: AbortSignal, isRepeated = false): 
   }
 }
 
-async function findOut(binding: Binding, bindError: Error, signal: AbortSignal): Promise<BindingOutcome> {
+async function findOut(
+  binding: BindingAttempt,
+  bindError: Error,
+  signal: AbortSignal,
+): Promise<BindingOutcome> {
   const { api, pod, nodeName, clock } = binding
   const backoff = new Backoff(backoffs.reconnect)
   if (isNotFound(bindError)) return { kind: 'gone' }

@@ -3,7 +3,7 @@ import { nodes } from '../lib/api/core/node.ts'
 import { pods } from '../lib/api/core/pod.ts'
 import { defaultFeatures } from '../lib/api/features.ts'
 import { isConflict } from '../lib/api/meta/status.ts'
-import type { ApiClient, Informers } from '../lib/client/index.ts'
+import type { ComponentClient, Informers } from '../lib/client/index.ts'
 import { messageOf } from '../lib/platform/assert.ts'
 import { pollingClock, sleep } from '../lib/platform/clock.ts'
 import type { TaskGroup } from '../lib/platform/async/tasks.ts'
@@ -11,12 +11,12 @@ import { feedCore } from './cluster-events.ts'
 import { ClaimWriter } from './devices/claim-writes.ts'
 import { deviceInformers, DeviceView } from './devices/device-view.ts'
 import { createListers } from './listers.ts'
-import { type CoreOptions, SchedulerCore } from './scheduler-core.ts'
+import { type SchedulerCoreOptions, SchedulerCore } from './scheduler-core.ts'
 
 const takeOverRetryMs = 200
 const fencePeriodMs = 2_000
 
-export interface ClusterView {
+export interface SchedulerView {
   /**
    * Call this in each term as leader, before a core's `run`. Until `signal` aborts, it keeps cancelling
    * device allocations that stopped half-way (see `ClaimWriter`). @throws the signal's reason
@@ -31,10 +31,10 @@ export interface ClusterView {
 
 /** Starts the informers. Only `takeOver` and a running core use `client`. */
 export function watchCluster(
-  client: ApiClient,
+  client: ComponentClient,
   { informers, tasks }: { readonly informers: Informers; readonly tasks: TaskGroup },
-  options: Omit<CoreOptions, 'listers' | 'findPod' | 'updateCaches'>,
-): ClusterView {
+  options: Omit<SchedulerCoreOptions, 'listers' | 'findPod' | 'updateCaches'>,
+): SchedulerView {
   const { features = defaultFeatures, platform } = options
   const view = features.gates.DynamicResourceAllocation
     ? new DeviceView(deviceInformers(informers))

@@ -7,11 +7,11 @@ import type { Event } from '../lib/api/types.ts'
 import { isDefined } from '../lib/platform/narrowing.ts'
 import type { NodeInfo } from './cache/node-info.ts'
 import { totalAt } from './framework/framework.ts'
-import type { Rejection } from './framework/rejection.ts'
-import type { EventText } from './scheduler-api.ts'
-import type { Choice } from './scheduling-cycle.ts'
+import type { SchedulingRejection } from './framework/rejection.ts'
+import type { SchedulingEventText } from './scheduler-api.ts'
+import type { NodeChoice } from './scheduling-cycle.ts'
 
-export interface Explanation {
+export interface SchedulingExplanation {
   /** Absent when no node fits. */
   readonly chosen?: string | undefined
   /** Node counts. Nodes that are neither feasible nor rejected were not evaluated. */
@@ -46,7 +46,7 @@ const recordedNodesMax = 20
 const sentencesLengthMax = 900
 
 /** Explains a cycle that ran over `nodes`. */
-export function explainChoice(choice: Choice, nodes: readonly NodeInfo[]): Explanation {
+export function explainChoice(choice: NodeChoice, nodes: readonly NodeInfo[]): SchedulingExplanation {
   const { nodeName: chosen, feasible, scores, diagnosis } = choice
   const fitting = feasible
     .map(({ name }, index) => ({
@@ -59,7 +59,7 @@ export function explainChoice(choice: Choice, nodes: readonly NodeInfo[]): Expla
     )
   const { rejections, absentRejection } = diagnosis
   const fits = new Set(feasible)
-  const refusedAs = (node: string, { plugin, reasons }: Rejection): RefusedNode => ({
+  const refusedAs = (node: string, { plugin, reasons }: SchedulingRejection): RefusedNode => ({
     node,
     plugin,
     reason: reasons.join(', '),
@@ -81,7 +81,7 @@ export function explainChoice(choice: Choice, nodes: readonly NodeInfo[]): Expla
 }
 
 /** The event that records an explanation. */
-export function explanationEvent(whole: Explanation): EventText {
+export function explanationEvent(whole: SchedulingExplanation): SchedulingEventText {
   const explanation = {
     ...whole,
     fitting: whole.fitting.slice(0, recordedNodesMax),
@@ -96,7 +96,9 @@ export function explanationEvent(whole: Explanation): EventText {
 }
 
 /** Parses an event's explanation. Anyone can write events, so a malformed one is ignored. */
-export function recordedExplanation({ metadata }: Pick<Event, 'metadata'>): Explanation | undefined {
+export function recordedExplanation({
+  metadata,
+}: Pick<Event, 'metadata'>): SchedulingExplanation | undefined {
   try {
     const value: unknown = JSON.parse(metadata.annotations?.[annotation] ?? 'null')
     return isExplanation(value) ? value : undefined
@@ -105,7 +107,7 @@ export function recordedExplanation({ metadata }: Pick<Event, 'metadata'>): Expl
   }
 }
 
-function isExplanation(value: unknown): value is Explanation {
+function isExplanation(value: unknown): value is SchedulingExplanation {
   const has = (item: unknown, type: string, ...fields: readonly string[]) =>
     fields.every((field) => typeof fieldOf(item, field) === type)
   const isListOf = (field: string, isItem: (item: unknown) => boolean) => {
@@ -125,7 +127,7 @@ function isExplanation(value: unknown): value is Explanation {
 }
 
 /** One sentence per node, up to the length limit. Plugins that scored all nodes equally are omitted. */
-function summaryOf({ chosen, counts, plugins, fitting, refused }: Explanation): string {
+function summaryOf({ chosen, counts, plugins, fitting, refused }: SchedulingExplanation): string {
   const differs = plugins.map((_, index) =>
     fitting.some(({ scores }) => scores[index] !== fitting[0]?.scores[index]),
   )

@@ -2,8 +2,8 @@
 import type { Files } from '../lib/platform/files.ts'
 import type { SchedulerConfiguration } from './configuration/configuration-file.ts'
 
-export { defaultSettings } from './configuration/plugin-selection.ts'
-export type { Explanation } from './explanation.ts'
+export { defaultSchedulerSettings } from './configuration/plugin-selection.ts'
+export type { SchedulingExplanation } from './explanation.ts'
 export { type SchedulerConfig, startScheduler } from './scheduler.ts'
 export { decideAgain, findRecordedDecision } from './why.ts'
 export type { SchedulerConfiguration }

@@ -5,7 +5,12 @@ import { namespaces } from '../lib/api/core/namespace.ts'
 import { replicationControllers } from '../lib/api/core/replication-controller.ts'
 import { services } from '../lib/api/core/service.ts'
 import { controllerOf } from '../lib/api/meta/owner.ts'
-import { labelSelectorFrom, nothing, type Selector, selectorFromLabels } from '../lib/api/meta/selector.ts'
+import {
+  labelSelectorFrom,
+  nothingSelector,
+  type Selector,
+  selectorFromLabels,
+} from '../lib/api/meta/selector.ts'
 import { podDisruptionBudgets } from '../lib/api/policy/pod-disruption-budget.ts'
 import type { Namespace } from '../lib/api/persisted.ts'
 import type { Informer, Informers } from '../lib/client/index.ts'
@@ -30,16 +35,16 @@ export function createListers(informers: Informers): InformedListers {
 
   const ownerSelector = (pod: PodInfo): Selector => {
     const owner = controllerOf(pod.pod)
-    if (owner === undefined) return nothing
+    if (owner === undefined) return nothingSelector
     if (owner.kind === 'ReplicaSet') {
       return labelSelectorFrom(replicaSetInformer.get(pod.namespace, owner.name)?.spec.selector)
     }
     if (owner.kind === 'StatefulSet') {
       return labelSelectorFrom(statefulSetInformer.get(pod.namespace, owner.name)?.spec.selector)
     }
-    if (owner.kind !== 'ReplicationController') return nothing
+    if (owner.kind !== 'ReplicationController') return nothingSelector
     const selector = replicationControllerInformer.get(pod.namespace, owner.name)?.spec.selector
-    return selector ? selectorFromLabels(selector) : nothing
+    return selector ? selectorFromLabels(selector) : nothingSelector
   }
   const serviceLabels = (pod: PodInfo): Readonly<Record<string, string>> => {
     const labels: Record<string, string> = {}
@@ -59,7 +64,7 @@ export function createListers(informers: Informers): InformedListers {
         ...selectorFromLabels(serviceLabels(pod)).requirements,
         ...ownerSelector(pod).requirements,
       ]
-      return requirements.length === 0 ? nothing : { requirements }
+      return requirements.length === 0 ? nothingSelector : { requirements }
     },
     namespaceLabels: (name) => {
       const namespace = namespaceInformer.get(undefined, name)

@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander'
 import { CliError } from '../lib/component/cli-error.ts'
 import { schedulerConfigurationAt } from './startup/configuration-file.ts'
 import {
-  defaultSettings,
+  defaultSchedulerSettings,
   type SchedulerConfig,
   type SchedulerConfiguration,
   startScheduler,
@@ -11,11 +11,11 @@ import {
 import {
   type ApiAccessFlags,
   addApiAccessFlags,
-  clientOf,
+  clientFromSettings,
   readApiAccess,
 } from '../lib/component/api-access.ts'
 import { addComponentFlags, type ComponentFlags } from '../lib/component/component-flags.ts'
-import { addFeatureFlags, type FeatureFlags, featuresOf } from '../lib/component/feature-flags.ts'
+import { addFeatureFlags, type FeatureFlags, featuresOfFlags } from '../lib/component/feature-flags.ts'
 import {
   addLeaderElectionFlags,
   type LeaderElectionFlags,
@@ -64,18 +64,22 @@ export async function run(platform: ComponentPlatform, argv: readonly string[]):
       for (const field of file?.ignoredFields ?? [])
         platform.log.warn(`${flags.config}: ${field} has no effect`)
       const access = await readApiAccess(platform.files, { ...flags, kubeconfig })
-      const client = clientOf(platform, { ...access, rateLimit: file?.rateLimit }, 'skedia-scheduler')
+      const client = clientFromSettings(
+        platform,
+        { ...access, rateLimit: file?.rateLimit },
+        'skedia-scheduler',
+      )
       const server = await openSecurePort(platform, flags, {
         defaultPort: securePort,
         component: 'kube-scheduler',
-        features: featuresOf(flags),
+        features: featuresOfFlags(flags),
         args: argv,
       })
       const running = await startScheduler(platform, {
         identity: flags.identity ?? defaultLeaderIdentity(platform.random),
-        features: featuresOf(flags),
+        features: featuresOfFlags(flags),
         client,
-        settings: file?.settings ?? defaultSettings(flags.schedulerName),
+        settings: file?.settings ?? defaultSchedulerSettings(flags.schedulerName),
         leaderElection: leaderElectionOf(command, file?.leaderElection),
       })
       return {

@@ -4,7 +4,7 @@
  */
 import type { Pod } from '../lib/api/persisted.ts'
 import {
-  type ApiClient,
+  type ComponentClient,
   type ClientPlatform,
   createEventRecorder,
   type EventRecorder,
@@ -12,7 +12,7 @@ import {
 } from '../lib/client/index.ts'
 import { type SchedulerSettings, schedulerNameOf } from './configuration/settings.ts'
 import { explanationReason } from './explanation.ts'
-import type { EventText } from './scheduler-api.ts'
+import type { SchedulingEventText } from './scheduler-api.ts'
 
 interface Recorders {
   readonly component: string
@@ -23,7 +23,7 @@ interface Recorders {
 export class PodEvents {
   readonly #recorders: readonly Recorders[]
 
-  constructor(platform: ClientPlatform, client: ApiClient, { profiles }: SchedulerSettings) {
+  constructor(platform: ClientPlatform, client: ComponentClient, { profiles }: SchedulerSettings) {
     const explaining = { ...platform, random: platform.random.fork('explanations') }
     this.#recorders = profiles.map(({ schedulerName: component }) => ({
       component,
@@ -32,7 +32,7 @@ export class PodEvents {
     }))
   }
 
-  record(pod: Pod, { type, reason, message, annotations }: EventText): void {
+  record(pod: Pod, { type, reason, message, annotations }: SchedulingEventText): void {
     // A victim of preemption may belong to another scheduler.
     const own =
       this.#recorders.find(({ component }) => component === schedulerNameOf(pod)) ?? this.#recorders[0]

@@ -6,11 +6,11 @@ import { podInfoOf } from './cache/pod-info.ts'
 import { CycleState } from './framework/cycle-state.ts'
 import { Framework } from './framework/framework.ts'
 import { nodeResourcesFit } from './plugins/node-resources-fit.ts'
-import { type Candidate, pickCandidate, selectVictims } from './preemption.ts'
+import { type PreemptionCandidate, pickCandidate, selectVictims } from './preemption.ts'
 import { Nominator } from './queue/nominator.ts'
 import { fakeHandle } from './testing/fake-handle.ts'
 import { ManualClock } from './testing/manual-clock.ts'
-import { nodeOf, podOf, type PodShape } from './testing/objects.ts'
+import { nodeOfShape, podOfShape, type PodShape } from './testing/objects.ts'
 
 const nominator = new Nominator()
 const filters = new Framework({
@@ -25,11 +25,11 @@ function victimsFor(
   budgets: readonly PodDisruptionBudget[] = [],
 ) {
   const node = nodeInfoOf(
-    nodeOf({ name: 'n1', cpu: '4' }),
-    pods.map((pod) => podInfoOf(podOf(pod))),
+    nodeOfShape({ name: 'n1', cpu: '4' }),
+    pods.map((pod) => podInfoOf(podOfShape(pod))),
   )
   const result = selectVictims(
-    { filters, state: new CycleState(), pod: podInfoOf(podOf(incoming)), budgets },
+    { filters, state: new CycleState(), pod: podInfoOf(podOfShape(incoming)), budgets },
     node,
   )
   if (!('victims' in result)) return result.reasons.join()
@@ -102,14 +102,14 @@ void t.test(
       nodeName: string,
       budgetViolations: number,
       ...victims: (readonly [number, string?])[]
-    ): Candidate => ({
+    ): PreemptionCandidate => ({
       nodeName,
       budgetViolations,
       victims: victims.map(([priority, startTime], index) =>
-        podInfoOf(podOf({ name: `${nodeName}-${index}`, priority, startTime })),
+        podInfoOf(podOfShape({ name: `${nodeName}-${index}`, priority, startTime })),
       ),
     })
-    const best = (...candidates: readonly Candidate[]) => pickCandidate(candidates)?.nodeName
+    const best = (...candidates: readonly PreemptionCandidate[]) => pickCandidate(candidates)?.nodeName
     t.equal(best(candidate('a', 1, [1]), candidate('b', 0, [9])), 'b')
     t.equal(best(candidate('a', 0, [5]), candidate('b', 0, [4], [4], [4])), 'b')
     t.equal(best(candidate('a', 0, [5], [4]), candidate('b', 0, [5], [3])), 'b')

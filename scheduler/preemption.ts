@@ -17,16 +17,16 @@ import { type NodeInfo, withoutPod, withPod } from './cache/node-info.ts'
 import type { PodInfo } from './cache/pod-info.ts'
 import type { CycleState } from './framework/cycle-state.ts'
 import type { FilterRunner } from './framework/framework.ts'
-import { type Rejection, unresolvable, unschedulable } from './framework/rejection.ts'
+import { type SchedulingRejection, unresolvable, unschedulable } from './framework/rejection.ts'
 
 /** A node and its victims, highest priority first. */
-export interface Candidate {
+export interface PreemptionCandidate {
   readonly nodeName: string
   readonly victims: readonly PodInfo[]
   readonly budgetViolations: number
 }
 
-export interface Trial {
+export interface PreemptionTrial {
   readonly filters: FilterRunner
   /** The state after preFilter. Not modified. */
   readonly state: CycleState
@@ -37,7 +37,10 @@ export interface Trial {
 const plugin = 'DefaultPreemption'
 
 /** A minimal set of victims on one node, or the reason why there is none. */
-export function selectVictims(trial: Trial, node: NodeInfo): Candidate | Rejection {
+export function selectVictims(
+  trial: PreemptionTrial,
+  node: NodeInfo,
+): PreemptionCandidate | SchedulingRejection {
   const { filters, pod } = trial
   const lowerPriority = node.pods.filter((other) => other.priority < pod.priority)
   if (lowerPriority.length === 0) return unresolvable(plugin, 'No preemption victims found for incoming pod')
@@ -73,9 +76,9 @@ export function selectVictims(trial: Trial, node: NodeInfo): Candidate | Rejecti
 }
 
 /** The best of several candidates; undefined when there are none. */
-export function pickCandidate(candidates: readonly Candidate[]): Candidate | undefined {
+export function pickCandidate(candidates: readonly PreemptionCandidate[]): PreemptionCandidate | undefined {
   const offset = 2 ** 31
-  const criteria: readonly ((candidate: Candidate) => number)[] = [
+  const criteria: readonly ((candidate: PreemptionCandidate) => number)[] = [
     ({ budgetViolations }) => budgetViolations,
     ({ victims }) => victims[0]?.priority ?? 0,
     // The offset makes every priority positive. Otherwise many victims with negative priorities would have a
@@ -101,7 +104,7 @@ export function byImportance(a: PodInfo, b: PodInfo): number {
   return a.key < b.key ? -1 : 1
 }
 
-function earliestStartOfHighest({ victims }: Candidate): number {
+function earliestStartOfHighest({ victims }: PreemptionCandidate): number {
   const highest = victims[0]?.priority
   return Math.min(...victims.filter(({ priority }) => priority === highest).map(startMs))
 }

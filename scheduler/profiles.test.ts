@@ -1,13 +1,16 @@
 import t from 'tap'
 import { selectorFromLabels } from '../lib/api/meta/selector.ts'
-import { type Explanation, explanationReason, recordedExplanation } from './explanation.ts'
+import { type SchedulingExplanation, explanationReason, recordedExplanation } from './explanation.ts'
 import { configuredCluster } from './testing/configured-cluster.ts'
-import type { CoreCluster } from './testing/core-cluster.ts'
-import { nodeOf, podOf, type PodShape } from './testing/objects.ts'
+import type { SchedulerTestCluster } from './testing/core-cluster.ts'
+import { nodeOfShape, podOfShape, type PodShape } from './testing/objects.ts'
 
 /** Schedules the pod and returns the recorded explanation. */
-async function decide(cluster: CoreCluster, shape: PodShape): Promise<Explanation | undefined> {
-  cluster.setPod(podOf(shape))
+async function decide(
+  cluster: SchedulerTestCluster,
+  shape: PodShape,
+): Promise<SchedulingExplanation | undefined> {
+  cluster.setPod(podOfShape(shape))
   await cluster.runUntilIdle()
   const found = cluster.events.findLast(
     ({ pod, event }) => pod === `default/${shape.name}` && event.annotations,
@@ -19,9 +22,9 @@ function withArgs(plugin: string, args: string): string {
   return `profiles: [{pluginConfig: [{name: ${plugin}, args: {${args}}}]}]`
 }
 
-function addBusyAndIdleNode(cluster: CoreCluster): void {
-  for (const name of ['busy', 'idle']) cluster.setNode(nodeOf({ name }))
-  cluster.setPod(podOf({ name: 'old', nodeName: 'busy', cpu: '2', memory: '4Gi' }))
+function addBusyAndIdleNode(cluster: SchedulerTestCluster): void {
+  for (const name of ['busy', 'idle']) cluster.setNode(nodeOfShape({ name }))
+  cluster.setPod(podOfShape({ name: 'old', nodeName: 'busy', cpu: '2', memory: '4Gi' }))
 }
 
 const quarter = { cpu: '1', memory: '2Gi' }
@@ -69,9 +72,9 @@ void t.test("a profile's added affinity applies to a pod without affinity", asyn
     t,
     withArgs('NodeAffinity', `addedAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {${terms}}}`),
   )
-  cluster.setNode(nodeOf({ name: 'n1' }))
+  cluster.setNode(nodeOfShape({ name: 'n1' }))
   t.match(await decide(cluster, { name: 'p' }), { refused: [{ reason: /scheduler-enforced/ }] })
-  cluster.setNode(nodeOf({ name: 'n1', labels: { pool: 'a' } }))
+  cluster.setNode(nodeOfShape({ name: 'n1', labels: { pool: 'a' } }))
   await cluster.runUntilIdle()
   t.equal(cluster.nodeOf('p'), 'n1')
 })
@@ -84,8 +87,8 @@ void t.test("a profile's default constraints keep a replica waiting until the sk
   )
   const labels = { app: 'web' }
   cluster.selectorOf = () => selectorFromLabels(labels)
-  cluster.setNode(nodeOf({ name: 'n1' }))
-  cluster.setNode(nodeOf({ name: 'n2', unschedulable: true }))
+  cluster.setNode(nodeOfShape({ name: 'n1' }))
+  cluster.setNode(nodeOfShape({ name: 'n2', unschedulable: true }))
   await decide(cluster, { name: 'a', labels })
   t.match(await decide(cluster, { name: 'b', labels }), {
     refused: [{ node: 'n1', plugin: 'PodTopologySpread' }],
@@ -103,7 +106,7 @@ void t.test(
       'percentageOfNodesToScore: 30\nprofiles: [{schedulerName: default-scheduler}, {schedulerName: all, percentageOfNodesToScore: 100}]',
     )
     for (let index = 0; index < 400; index += 1)
-      cluster.setNode(nodeOf({ name: `node-with-a-long-name-${index}` }))
+      cluster.setNode(nodeOfShape({ name: `node-with-a-long-name-${index}` }))
     t.match(await decide(cluster, { name: 'a' }), {
       counts: { all: 400, fitting: 120, refused: 0 },
       fitting: { length: 20 },
@@ -120,7 +123,7 @@ void t.test(
 void t.test('an event explains why each node was selected or rejected', async (t) => {
   const cluster = configuredCluster(t, '')
   addBusyAndIdleNode(cluster)
-  cluster.setNode(nodeOf({ name: 'small', cpu: '500m' }))
+  cluster.setNode(nodeOfShape({ name: 'small', cpu: '500m' }))
   await decide(cluster, { name: 'p', ...quarter })
   t.same(cluster.messagesOf('p', explanationReason), [
     'idle was chosen with score 475 (NodeResourcesFit 75x1). busy fits with score 425 (NodeResourcesFit 25x1). small was refused by NodeResourcesFit: Insufficient cpu.',
@@ -138,10 +141,10 @@ void t.test('a malformed record is ignored', async (t) => {
 void t.test('deleting a nominated pod immediately requeues a pod that it blocked', async (t) => {
   const cluster = configuredCluster(t, '')
   cluster.graceMs = 100_000
-  cluster.setNode(nodeOf({ name: 'n1' }))
-  cluster.setPod(podOf({ name: 'victim', nodeName: 'n1', cpu: '1' }))
-  cluster.setPod(podOf({ name: 'large', cpu: '4', priority: 9 }))
-  cluster.setPod(podOf({ name: 'small', cpu: '1' }))
+  cluster.setNode(nodeOfShape({ name: 'n1' }))
+  cluster.setPod(podOfShape({ name: 'victim', nodeName: 'n1', cpu: '1' }))
+  cluster.setPod(podOfShape({ name: 'large', cpu: '4', priority: 9 }))
+  cluster.setPod(podOfShape({ name: 'small', cpu: '1' }))
   await cluster.run(1000)
   t.equal(cluster.nodeOf('small'), undefined)
   cluster.removePod('default', 'large')

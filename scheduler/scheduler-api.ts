@@ -8,16 +8,16 @@ import { pods } from '../lib/api/core/pod.ts'
 import { isConflict } from '../lib/api/meta/status.ts'
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../lib/api/persisted.ts'
 import type { PodCondition } from '../lib/api/types.ts'
-import type { ApiClient } from '../lib/client/index.ts'
+import type { ComponentClient } from '../lib/client/index.ts'
 import type { PodInfo } from './cache/pod-info.ts'
 
 /** A pod status update. For `nominatedNodeName`, '' clears it and undefined leaves it unchanged. */
-export interface StatusChange {
+export interface PodStatusChange {
   readonly condition?: PodCondition | undefined
   readonly nominatedNodeName?: string | undefined
 }
 
-export interface EventText {
+export interface SchedulingEventText {
   readonly type: 'Normal' | 'Warning'
   readonly reason: string
   readonly message: string
@@ -33,7 +33,7 @@ export interface SchedulerApi {
   bind(pod: PodInfo, nodeName: string, signal: AbortSignal): Promise<void>
   /** Reads the pod from the API server. */
   get(pod: PodInfo, signal: AbortSignal): Promise<Pod>
-  patchStatus(pod: PodInfo, change: StatusChange, signal: AbortSignal): Promise<void>
+  patchStatus(pod: PodInfo, change: PodStatusChange, signal: AbortSignal): Promise<void>
   /**
    * Sets the condition, and then deletes the pod with its own grace period.
    * @throws Conflict if the pod is no longer in this version, or changes between the two requests
@@ -44,14 +44,14 @@ export interface SchedulerApi {
   /** Updates a claim, conditional on its resourceVersion. @throws Conflict */
   updateClaim(claim: PersistentVolumeClaim, signal: AbortSignal): Promise<void>
   /** Records an event asynchronously. */
-  event(pod: PodInfo, event: EventText): void
+  event(pod: PodInfo, event: SchedulingEventText): void
 }
 
 const conflictsMax = 5
 
 export function createSchedulerApi(
-  client: ApiClient,
-  recordEvent: (pod: Pod, event: EventText) => void,
+  client: ComponentClient,
+  recordEvent: (pod: Pod, event: SchedulingEventText) => void,
 ): SchedulerApi {
   return {
     async bind(pod, nodeName, signal) {
@@ -92,9 +92,9 @@ export function createSchedulerApi(
  * that timed out could arrive later, and overwrite a newer result or the binding.
  */
 async function patchStatus(
-  client: ApiClient,
+  client: ComponentClient,
   pod: PodInfo,
-  change: StatusChange,
+  change: PodStatusChange,
   signal: AbortSignal,
 ): Promise<void> {
   const status: Record<string, unknown> = {}

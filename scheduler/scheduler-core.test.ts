@@ -4,14 +4,14 @@ import { labelSelectorFrom } from '../lib/api/meta/selector.ts'
 import { runs } from '../lib/platform/testing/runs.ts'
 import { podAmounts } from './cache/amounts.ts'
 import { configuredCluster } from './testing/configured-cluster.ts'
-import { type BindResult, CoreCluster } from './testing/core-cluster.ts'
+import { type BindResult, SchedulerTestCluster } from './testing/core-cluster.ts'
 import { bindingsMax } from './scheduler-core.ts'
-import { nodeOf, podOf } from './testing/objects.ts'
+import { nodeOfShape, podOfShape } from './testing/objects.ts'
 
 void t.test('a pod is bound within milliseconds, and the event names the node', async (t) => {
   const cluster = configuredCluster(t, undefined, 1n)
-  cluster.setNode(nodeOf({ name: 'n1' }))
-  cluster.setPod(podOf({ name: 'web' }))
+  cluster.setNode(nodeOfShape({ name: 'n1' }))
+  cluster.setPod(podOfShape({ name: 'web' }))
   await cluster.run(5)
   t.equal(cluster.nodeOf('web'), 'n1')
   t.same(cluster.messagesOf('web', 'Scheduled'), ['Successfully assigned default/web to n1'])
@@ -20,11 +20,11 @@ void t.test('a pod is bound within milliseconds, and the event names the node', 
 void t.test('an unschedulable pod gets the upstream message', async (t) => {
   const cluster = configuredCluster(t, undefined, 2n)
   const taints = [{ key: 'k', value: 'v', effect: 'NoSchedule' }]
-  cluster.setNode(nodeOf({ name: 'n1', cpu: '2' }))
-  cluster.setNode(nodeOf({ name: 'n2', taints }))
-  cluster.setNode(nodeOf({ name: 'n3', taints }))
-  cluster.setPod(podOf({ name: 'resident', cpu: '1', nodeName: 'n1' }))
-  cluster.setPod(podOf({ name: 'web', cpu: '1500m' }))
+  cluster.setNode(nodeOfShape({ name: 'n1', cpu: '2' }))
+  cluster.setNode(nodeOfShape({ name: 'n2', taints }))
+  cluster.setNode(nodeOfShape({ name: 'n3', taints }))
+  cluster.setPod(podOfShape({ name: 'resident', cpu: '1', nodeName: 'n1' }))
+  cluster.setPod(podOfShape({ name: 'web', cpu: '1500m' }))
   await cluster.run(20)
   const text =
     '0/3 nodes are available: 1 Insufficient cpu, 2 node(s) had untolerated taint {k: v}. ' +
@@ -38,10 +38,10 @@ void t.test('an unschedulable pod gets the upstream message', async (t) => {
 void t.test('three full nodes produce the upstream message', async (t) => {
   const cluster = configuredCluster(t, undefined, 3n)
   for (const name of ['n1', 'n2', 'n3']) {
-    cluster.setNode(nodeOf({ name, cpu: '1' }))
-    cluster.setPod(podOf({ name: `on-${name}`, cpu: '1', nodeName: name }))
+    cluster.setNode(nodeOfShape({ name, cpu: '1' }))
+    cluster.setPod(podOfShape({ name: `on-${name}`, cpu: '1', nodeName: name }))
   }
-  cluster.setPod(podOf({ name: 'web', cpu: '1' }))
+  cluster.setPod(podOfShape({ name: 'web', cpu: '1' }))
   await cluster.run(20)
   t.same(cluster.messagesOf('web'), [
     '0/3 nodes are available: 3 Insufficient cpu. preemption: 0/3 nodes are available: ' +
@@ -51,22 +51,22 @@ void t.test('three full nodes produce the upstream message', async (t) => {
 
 void t.test('a pod created before any node is bound as soon as one is added', async (t) => {
   const cluster = configuredCluster(t, undefined, 4n)
-  cluster.setPod(podOf({ name: 'web' }))
+  cluster.setPod(podOfShape({ name: 'web' }))
   await cluster.run(50)
   t.same(cluster.messagesOf('web'), ['no nodes available to schedule pods'])
-  cluster.setNode(nodeOf({ name: 'n1' }))
+  cluster.setNode(nodeOfShape({ name: 'n1' }))
   await cluster.run(5)
   t.equal(cluster.nodeOf('web'), 'n1')
 })
 
 void t.test('a pod with scheduling gates waits until the last one is gone', async (t) => {
   const cluster = configuredCluster(t, undefined, 5n)
-  cluster.setNode(nodeOf({ name: 'n1' }))
-  cluster.setPod(podOf({ name: 'web', spec: { schedulingGates: [{ name: 'g' }] } }))
+  cluster.setNode(nodeOfShape({ name: 'n1' }))
+  cluster.setPod(podOfShape({ name: 'web', spec: { schedulingGates: [{ name: 'g' }] } }))
   await cluster.run(100)
   t.equal(cluster.nodeOf('web'), undefined)
   t.equal(cluster.core.queue.lengths.gated, 1)
-  cluster.setPod(podOf({ name: 'web', spec: { schedulingGates: [] } }))
+  cluster.setPod(podOfShape({ name: 'web', spec: { schedulingGates: [] } }))
   await cluster.run(5)
   t.equal(cluster.nodeOf('web'), 'n1')
 })
@@ -75,9 +75,9 @@ void t.test('replicas of one owner spread evenly over equal nodes', async (t) =>
   const cluster = configuredCluster(t, undefined, 6n)
   const selector = labelSelectorFrom({ matchLabels: { app: 'web' } })
   cluster.selectorOf = () => selector
-  for (const name of ['n1', 'n2', 'n3']) cluster.setNode(nodeOf({ name }))
+  for (const name of ['n1', 'n2', 'n3']) cluster.setNode(nodeOfShape({ name }))
   for (let index = 0; index < 9; index += 1) {
-    cluster.setPod(podOf({ name: `web-${index}`, labels: { app: 'web' }, owner: 'web' }))
+    cluster.setPod(podOfShape({ name: `web-${index}`, labels: { app: 'web' }, owner: 'web' }))
   }
   await cluster.run(50)
   const counts = new Map<string, number>()
@@ -88,11 +88,11 @@ void t.test('replicas of one owner spread evenly over equal nodes', async (t) =>
 void t.test('a pod that another scheduler has bound is not bound again', async (t) => {
   const cluster = configuredCluster(t, undefined, 7n)
   cluster.informerDelayMs = 1000
-  cluster.setNode(nodeOf({ name: 'n1' }))
-  cluster.setNode(nodeOf({ name: 'n2', unschedulable: true }))
-  cluster.setPod(podOf({ name: 'web' }))
+  cluster.setNode(nodeOfShape({ name: 'n1' }))
+  cluster.setNode(nodeOfShape({ name: 'n2', unschedulable: true }))
+  cluster.setPod(podOfShape({ name: 'web' }))
   await cluster.run(999)
-  cluster.setPod(podOf({ name: 'web', nodeName: 'n2' }))
+  cluster.setPod(podOfShape({ name: 'web', nodeName: 'n2' }))
   await cluster.run(5000)
   t.same(cluster.bindings, [])
   t.equal(cluster.core.cache.nodeOf('uid-web'), 'n2')
@@ -102,9 +102,9 @@ void t.test('a pod that another scheduler has bound is not bound again', async (
 void t.test('after a lost bind response, the pod is read back instead of bound again', async (t) => {
   const cluster = configuredCluster(t, undefined, 8n)
   cluster.outcomeOf = () => 'lost after'
-  cluster.setNode(nodeOf({ name: 'n1' }))
-  cluster.setNode(nodeOf({ name: 'n2' }))
-  cluster.setPod(podOf({ name: 'web' }))
+  cluster.setNode(nodeOfShape({ name: 'n1' }))
+  cluster.setNode(nodeOfShape({ name: 'n2' }))
+  cluster.setPod(podOfShape({ name: 'web' }))
   await cluster.run(5000)
   t.equal(cluster.bindings.length, 1)
   t.same(cluster.messagesOf('web'), [])
@@ -115,31 +115,31 @@ void t.test('a bind request that was lost is repeated without the backoff of the
   const cluster = configuredCluster(t, undefined, 8n)
   const outcomes: BindResult[] = ['lost before']
   cluster.outcomeOf = () => outcomes.shift() ?? 'ok'
-  cluster.setNode(nodeOf({ name: 'n1' }))
-  cluster.setPod(podOf({ name: 'web' }))
+  cluster.setNode(nodeOfShape({ name: 'n1' }))
+  cluster.setPod(podOfShape({ name: 'web' }))
   await cluster.run(500)
   t.equal(cluster.nodeOf('web'), 'n1')
 })
 
 void t.test('a pod deleted during binding releases its resources', async (t) => {
   const cluster = configuredCluster(t, undefined, 9n)
-  cluster.setNode(nodeOf({ name: 'n1', cpu: '1' }))
-  cluster.setPod(podOf({ name: 'web', cpu: '1' }))
+  cluster.setNode(nodeOfShape({ name: 'n1', cpu: '1' }))
+  cluster.setPod(podOfShape({ name: 'web', cpu: '1' }))
   await cluster.run(1)
   cluster.removePod('default', 'web')
   await cluster.run(100)
   t.equal(cluster.core.cache.nodeOf('uid-web'), undefined)
-  cluster.setPod(podOf({ name: 'next', cpu: '1' }))
+  cluster.setPod(podOfShape({ name: 'next', cpu: '1' }))
   await cluster.run(100)
   t.equal(cluster.nodeOf('next'), 'n1')
 })
 
 void t.test('preemption deletes the lower-priority pod and schedules the preemptor', async (t) => {
   const cluster = configuredCluster(t, undefined, 10n)
-  cluster.setNode(nodeOf({ name: 'n1', cpu: '1' }))
-  cluster.setPod(podOf({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' }))
+  cluster.setNode(nodeOfShape({ name: 'n1', cpu: '1' }))
+  cluster.setPod(podOfShape({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' }))
   await cluster.run(10)
-  cluster.setPod(podOf({ name: 'high', cpu: '1', priority: 100 }))
+  cluster.setPod(podOfShape({ name: 'high', cpu: '1', priority: 100 }))
   await cluster.run(2000)
   t.equal(cluster.pod('low'), undefined)
   t.equal(cluster.nodeOf('high'), 'n1')
@@ -152,14 +152,14 @@ void t.test('a preemptor does not preempt again while its victims terminate', as
     const cluster = configuredCluster(t, undefined, 12n)
     cluster.graceMs = 3000
     for (const name of ['n1', 'n2', 'n3']) {
-      cluster.setNode(nodeOf({ name, cpu: '1' }))
-      cluster.setPod(podOf({ name: `low-${name}`, cpu: '1', priority: 1, nodeName: name }))
+      cluster.setNode(nodeOfShape({ name, cpu: '1' }))
+      cluster.setPod(podOfShape({ name: `low-${name}`, cpu: '1', priority: 1, nodeName: name }))
     }
     await cluster.run(10)
     cluster.informerDelayMs = informerDelayMs
-    cluster.setPod(podOf({ name: 'high', cpu: '1', priority: 100 }))
+    cluster.setPod(podOfShape({ name: 'high', cpu: '1', priority: 100 }))
     await cluster.run(1500)
-    cluster.setNode(nodeOf({ name: 'n4', cpu: '500m' }))
+    cluster.setNode(nodeOfShape({ name: 'n4', cpu: '500m' }))
     await cluster.run(6000)
     t.equal(cluster.events.filter(({ event }) => event.reason === 'Preempted').length, 1)
     t.equal(cluster.pods().length, 3)
@@ -169,14 +169,14 @@ void t.test('a preemptor does not preempt again while its victims terminate', as
 
 void t.test('a victim that terminates anyway is preempted once, although the cache is late', async (t) => {
   const cluster = configuredCluster(t, undefined, 12n)
-  const low = podOf({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' })
+  const low = podOfShape({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' })
   const deletion = { deletionTimestamp: '2026-01-01T00:01:00Z', deletionGracePeriodSeconds: 30 }
   cluster.graceMs = 3000
   cluster.informerDelayMs = 700
-  cluster.setNode(nodeOf({ name: 'n1', cpu: '1' }))
+  cluster.setNode(nodeOfShape({ name: 'n1', cpu: '1' }))
   cluster.setPod({ ...low, metadata: { ...low.metadata, ...deletion } })
   await cluster.run(10)
-  cluster.setPod(podOf({ name: 'high', cpu: '1', priority: 100 }))
+  cluster.setPod(podOfShape({ name: 'high', cpu: '1', priority: 100 }))
   await cluster.run(6000)
   t.same([cluster.messagesOf('low', 'Preempted').length, cluster.nodeOf('high')], [1, 'n1'])
 })
@@ -188,10 +188,10 @@ void t.test('a refused deletion of a victim is repeated once a second', async (t
     attempts += 1
     if (attempts < 5) throw new Error('a webhook denied the request')
   }
-  cluster.setNode(nodeOf({ name: 'n1', cpu: '1' }))
-  cluster.setPod(podOf({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' }))
+  cluster.setNode(nodeOfShape({ name: 'n1', cpu: '1' }))
+  cluster.setPod(podOfShape({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' }))
   await cluster.run(10)
-  cluster.setPod(podOf({ name: 'high', cpu: '1', priority: 100 }))
+  cluster.setPod(podOfShape({ name: 'high', cpu: '1', priority: 100 }))
   await cluster.run(2500)
   t.equal(attempts, 3)
   await cluster.run(2500)
@@ -200,12 +200,12 @@ void t.test('a refused deletion of a victim is repeated once a second', async (t
 
 void t.test('no pod is preempted for room that only a stale cache lacks', async (t) => {
   const cluster = configuredCluster(t, undefined, 11n)
-  cluster.setNode(nodeOf({ name: 'n1', cpu: '2' }))
-  cluster.setPod(podOf({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' }))
-  cluster.setPod(podOf({ name: 'peer', cpu: '1', priority: 100, nodeName: 'n1' }))
+  cluster.setNode(nodeOfShape({ name: 'n1', cpu: '2' }))
+  cluster.setPod(podOfShape({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' }))
+  cluster.setPod(podOfShape({ name: 'peer', cpu: '1', priority: 100, nodeName: 'n1' }))
   await cluster.run(10)
   cluster.informerDelayMs = 1000
-  cluster.setPod(podOf({ name: 'high', cpu: '1', priority: 100 }))
+  cluster.setPod(podOfShape({ name: 'high', cpu: '1', priority: 100 }))
   await cluster.run(500)
   cluster.removePod('default', 'peer')
   await cluster.runUntilIdle()
@@ -215,8 +215,8 @@ void t.test('no pod is preempted for room that only a stale cache lacks', async 
 void t.test('hung bindings are limited in number and do not block shutdown', async (t) => {
   const cluster = configuredCluster(t, undefined, 13n)
   cluster.outcomeOf = () => 'hangs'
-  for (let index = 0; index < 4; index += 1) cluster.setNode(nodeOf({ name: `n${index}` }))
-  for (let index = 0; index < bindingsMax + 20; index += 1) cluster.setPod(podOf({ name: `p${index}` }))
+  for (let index = 0; index < 4; index += 1) cluster.setNode(nodeOfShape({ name: `n${index}` }))
+  for (let index = 0; index < bindingsMax + 20; index += 1) cluster.setPod(podOfShape({ name: `p${index}` }))
   await cluster.run(1000)
   t.equal(cluster.core.queue.lengths.inFlight, bindingsMax)
   t.equal(cluster.core.queue.lengths.active, 20)
@@ -226,10 +226,10 @@ void t.test('hung bindings are limited in number and do not block shutdown', asy
 
 void t.test('a pod with preemptionPolicy Never preempts nothing and reports why', async (t) => {
   const cluster = configuredCluster(t, undefined, 11n)
-  cluster.setNode(nodeOf({ name: 'n1', cpu: '1' }))
-  cluster.setPod(podOf({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' }))
+  cluster.setNode(nodeOfShape({ name: 'n1', cpu: '1' }))
+  cluster.setPod(podOfShape({ name: 'low', cpu: '1', priority: 1, nodeName: 'n1' }))
   await cluster.run(10)
-  cluster.setPod(podOf({ name: 'high', cpu: '1', priority: 100, spec: { preemptionPolicy: 'Never' } }))
+  cluster.setPod(podOfShape({ name: 'high', cpu: '1', priority: 100, spec: { preemptionPolicy: 'Never' } }))
   await cluster.run(2000)
   t.equal(cluster.nodeOf('low'), 'n1')
   t.match(
@@ -263,16 +263,16 @@ void t.test(
       fc.integer({ min: 0, max: 300 }),
       fc.bigInt({ min: 0n, max: 1n << 32n }),
       async (plans, planned, informerDelayMs, seed) => {
-        const cluster = new CoreCluster(seed)
+        const cluster = new SchedulerTestCluster(seed)
         cluster.informerDelayMs = informerDelayMs
         const left = [...planned]
         cluster.outcomeOf = () => left.shift() ?? 'ok'
-        for (const name of ['n1', 'n2', 'n3']) cluster.setNode(nodeOf({ name, cpu: '10' }))
+        for (const name of ['n1', 'n2', 'n3']) cluster.setNode(nodeOfShape({ name, cpu: '10' }))
         plans.forEach((plan, index) => {
           const name = `p${index}`
           const { clock } = cluster.platform
           clock.setTimer(plan.atMs, () => {
-            cluster.setPod(podOf({ name, cpu: String(plan.cpu), priority: plan.priority }))
+            cluster.setPod(podOfShape({ name, cpu: String(plan.cpu), priority: plan.priority }))
             if (plan.livesMs !== undefined)
               clock.setTimer(plan.livesMs, () => cluster.removePod('default', name))
           })
@@ -298,7 +298,7 @@ void t.test(
   },
 )
 
-function usedMilliCpu(cluster: CoreCluster): ReadonlyMap<string, number> {
+function usedMilliCpu(cluster: SchedulerTestCluster): ReadonlyMap<string, number> {
   const used = new Map([
     ['n1', 0],
     ['n2', 0],
@@ -311,14 +311,14 @@ function usedMilliCpu(cluster: CoreCluster): ReadonlyMap<string, number> {
   return used
 }
 
-function assertNotOvercommitted(cluster: CoreCluster): void {
+function assertNotOvercommitted(cluster: SchedulerTestCluster): void {
   for (const [nodeName, milliCpu] of usedMilliCpu(cluster)) {
     if (milliCpu > 10_000) throw new Error(`${nodeName} is overcommitted: ${milliCpu} of 10000`)
   }
 }
 
 /** Asserts that no pending pod fits, even with preemption. */
-function assertNothingFits(cluster: CoreCluster): void {
+function assertNothingFits(cluster: SchedulerTestCluster): void {
   for (const pod of cluster.pods()) {
     if (pod.spec.nodeName) continue
     const wanted = podAmounts(pod).milliCpu
@@ -352,15 +352,15 @@ void t.test(
       ]
       const conditions = reason ? [{ type: 'PodResizePending', status: 'True', reason }] : []
       cluster.setPod({
-        ...podOf({ name: 'old', nodeName: 'n1', cpu: requested }),
+        ...podOfShape({ name: 'old', nodeName: 'n1', cpu: requested }),
         status: { containerStatuses, conditions },
       })
       await cluster.runUntilIdle()
       return cluster.nodeOf('new')
     }
-    cluster.setNode(nodeOf({ name: 'n1', cpu: '4' }))
+    cluster.setNode(nodeOfShape({ name: 'n1', cpu: '4' }))
     await resize({ requested: '4', actual: '4' })
-    cluster.setPod(podOf({ name: 'new', cpu: '2' }))
+    cluster.setPod(podOfShape({ name: 'new', cpu: '2' }))
     t.equal(await resize({ requested: '1', actual: '4' }), undefined)
     t.equal(await resize({ requested: '99', actual: '1' }), undefined)
     t.equal(await resize({ requested: '99', actual: '1', reason: 'Infeasible' }), 'n1')

@@ -21,9 +21,9 @@ import { TaskGroup } from '../lib/platform/async/tasks.ts'
 import { bindPod, type BindingOutcome } from './binding-cycle.ts'
 import { SchedulerCache } from './cache/cache.ts'
 import { type PodInfo, podInfoOf, withNodeName } from './cache/pod-info.ts'
-import { emptySnapshot, type Snapshot } from './cache/snapshot.ts'
+import { emptySnapshot, type SchedulingSnapshot } from './cache/snapshot.ts'
 import { type SchedulerSettings, schedulerNameOf } from './configuration/settings.ts'
-import { explainChoice, type Explanation, explanationEvent } from './explanation.ts'
+import { explainChoice, type SchedulingExplanation, explanationEvent } from './explanation.ts'
 import { extenderHints, Extenders } from './extenders/extenders.ts'
 import { extenderName, HttpExtender } from './extenders/http-extender.ts'
 import type { QueueingHint } from './framework/cluster-change.ts'
@@ -33,17 +33,17 @@ import type { PostFilterResult } from './framework/extension-points.ts'
 import type { Framework } from './framework/framework.ts'
 import type { Handle, Listers } from './framework/handle.ts'
 import { frameworkOf } from './framework/profile-framework.ts'
-import type { Rejection } from './framework/rejection.ts'
+import type { SchedulingRejection } from './framework/rejection.ts'
 import { createSchedulerMetrics, type SchedulerMetrics } from './metrics.ts'
 import type { QueuedPod } from './queue/queued-pod.ts'
 import { SchedulingQueue } from './queue/scheduling-queue.ts'
 import type { SchedulerApi } from './scheduler-api.ts'
-import { chooseNode, type Choice, type Cycle, type Rotation } from './scheduling-cycle.ts'
+import { chooseNode, type NodeChoice, type Cycle, type NodeCursor } from './scheduling-cycle.ts'
 import { StatusWriter } from './status-writer.ts'
 
 export type SchedulerPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 'log' | 'metrics' | 'fatal'>
 
-export interface CoreOptions {
+export interface SchedulerCoreOptions {
   readonly platform: SchedulerPlatform
   readonly features?: Features | undefined
   readonly api: SchedulerApi
@@ -89,7 +89,7 @@ type Decision = { readonly nodeName: string } | Failure
 export class SchedulerCore {
   readonly cache: SchedulerCache
   readonly queue: SchedulingQueue
-  readonly #options: CoreOptions
+  readonly #options: SchedulerCoreOptions
   readonly #features: Features
   readonly #profiles: ReadonlyMap<string, RunningProfile>
   readonly #extenders: Extenders
@@ -98,12 +98,12 @@ export class SchedulerCore {
   readonly #tasks: TaskGroup
   readonly #statuses: StatusWriter
   readonly #metrics: SchedulerMetrics
-  readonly #rotation: Rotation = { nextIndex: 0 }
-  #snapshot: Snapshot = emptySnapshot
+  readonly #rotation: NodeCursor = { nextIndex: 0 }
+  #snapshot: SchedulingSnapshot = emptySnapshot
   #bindings = 0
   #onBindingEnd: (() => void) | undefined
 
-  constructor(options: CoreOptions) {
+  constructor(options: SchedulerCoreOptions) {
     const { platform, api, listers, settings } = options
     this.#options = options
     this.#features = options.features ?? defaultFeatures
@@ -162,7 +162,7 @@ export class SchedulerCore {
   }
 
   /** Runs one cycle without assuming, preempting or writing anything. Must not overlap with `run`. */
-  async dryRun(pod: PodInfo, signal: AbortSignal): Promise<Explanation> {
+  async dryRun(pod: PodInfo, signal: AbortSignal): Promise<SchedulingExplanation> {
     const choice = await this.#choose(pod, new CycleState(), signal)
     return explainChoice(choice, this.#snapshot.nodes)
   }
@@ -241,7 +241,7 @@ export class SchedulerCore {
     return this.#decide(queued.info, state, signal)
   }
 
-  #choose(pod: PodInfo, state: CycleState, signal: AbortSignal): Promise<Choice> {
+  #choose(pod: PodInfo, state: CycleState, signal: AbortSignal): Promise<NodeChoice> {
     this.#snapshot = this.cache.snapshot()
     return chooseNode({
       ...this.#profileOf(pod),
@@ -442,7 +442,7 @@ function unschedulableFailure(
   }
 }
 
-function rejectionFailure(rejection: Rejection): Failure {
+function rejectionFailure(rejection: SchedulingRejection): Failure {
   return {
     reason: 'Unschedulable',
     message: rejection.reasons.join(', '),

@@ -1,14 +1,14 @@
 /** The scheduler component. Each replica keeps a `SchedulerCore` up to date, and the Lease holder runs it. */
 import type { Features } from '../lib/api/features.ts'
 import {
-  type ApiClient,
+  type ComponentClient,
   type LeaderElectionSettings,
   type NextTerm,
   runReplica,
 } from '../lib/client/index.ts'
 import type { Component } from '../lib/platform/platform.ts'
 import { watchCluster } from './cluster-view.ts'
-import { defaultSettings } from './configuration/plugin-selection.ts'
+import { defaultSchedulerSettings } from './configuration/plugin-selection.ts'
 import type { SchedulerSettings } from './configuration/settings.ts'
 import { PodEvents } from './pod-events.ts'
 import { createSchedulerApi } from './scheduler-api.ts'
@@ -17,10 +17,10 @@ import type { SchedulerPlatform } from './scheduler-core.ts'
 export interface SchedulerConfig {
   /** The Lease holder identity, unique among replicas. */
   readonly identity: string
-  readonly client: ApiClient
+  readonly client: ComponentClient
   /** Default: `defaultFeatures`. */
   readonly features?: Features | undefined
-  /** Pods that name none of its profiles are left alone. Default: `defaultSettings()`. */
+  /** Pods that name none of its profiles are left alone. Default: `defaultSchedulerSettings()`. */
   readonly settings?: SchedulerSettings
   /** Default: enabled, by the Lease `kube-system/kube-scheduler`, 15 s / 10 s / 2 s. */
   readonly leaderElection?: LeaderElectionSettings & {
@@ -41,7 +41,7 @@ export async function startScheduler(
   platform: SchedulerPlatform,
   config: SchedulerConfig,
 ): Promise<Scheduler> {
-  const { client, identity, settings = defaultSettings() } = config
+  const { client, identity, settings = defaultSchedulerSettings() } = config
   const {
     isEnabled = true,
     leaseName = 'kube-scheduler',

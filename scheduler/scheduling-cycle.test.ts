@@ -8,17 +8,17 @@ import type { Plugin } from './framework/extension-points.ts'
 import { Framework } from './framework/framework.ts'
 import { unschedulable } from './framework/rejection.ts'
 import { Nominator } from './queue/nominator.ts'
-import { chooseNode, nodesToFind, type Rotation } from './scheduling-cycle.ts'
+import { chooseNode, nodesToFind, type NodeCursor } from './scheduling-cycle.ts'
 import { fakeHandle } from './testing/fake-handle.ts'
 import { ManualClock } from './testing/manual-clock.ts'
-import { nodeOf, podOf } from './testing/objects.ts'
+import { nodeOfShape, podOfShape } from './testing/objects.ts'
 
 const nominator = new Nominator()
 
 async function choose(
   plugins: readonly Plugin[],
   nodes: number,
-  options: { rotation?: Rotation; nominated?: string; seed?: bigint } = {},
+  options: { rotation?: NodeCursor; nominated?: string; seed?: bigint } = {},
 ) {
   const evaluated: string[] = []
   const watcher: Plugin = {
@@ -33,7 +33,7 @@ async function choose(
     clock: new ManualClock(),
     nominator,
   })
-  const pod = podOf({ name: 'p' })
+  const pod = podOfShape({ name: 'p' })
   const choice = await chooseNode({
     extenders: fakeHandle().extenders,
     percentageOfNodesToScore: 0,
@@ -42,7 +42,7 @@ async function choose(
     state: new CycleState(),
     pod: podInfoOf({ ...pod, status: { nominatedNodeName: options.nominated } }),
     snapshot: snapshotOf(
-      Array.from({ length: nodes }, (_, index) => nodeInfoOf(nodeOf({ name: `n${index}` }))),
+      Array.from({ length: nodes }, (_, index) => nodeInfoOf(nodeOfShape({ name: `n${index}` }))),
     ),
     rotation: options.rotation ?? { nextIndex: 0 },
     random: seededRandom(options.seed ?? 1n),

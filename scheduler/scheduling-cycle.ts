@@ -9,15 +9,15 @@ import { isDefined } from '../lib/platform/narrowing.ts'
 import type { Random } from '../lib/platform/random.ts'
 import type { NodeInfo } from './cache/node-info.ts'
 import type { PodInfo } from './cache/pod-info.ts'
-import type { Snapshot } from './cache/snapshot.ts'
+import type { SchedulingSnapshot } from './cache/snapshot.ts'
 import type { Extenders } from './extenders/extenders.ts'
 import type { CycleState } from './framework/cycle-state.ts'
 import type { Diagnosis } from './framework/diagnosis.ts'
 import { type Framework, type PluginScores, totalAt } from './framework/framework.ts'
-import type { Rejection } from './framework/rejection.ts'
+import type { SchedulingRejection } from './framework/rejection.ts'
 
 /** The node index at which the next cycle starts. */
-export interface Rotation {
+export interface NodeCursor {
   nextIndex: number
 }
 
@@ -27,8 +27,8 @@ export interface Cycle {
   readonly percentageOfNodesToScore: number
   readonly state: CycleState
   readonly pod: PodInfo
-  readonly snapshot: Snapshot
-  readonly rotation: Rotation
+  readonly snapshot: SchedulingSnapshot
+  readonly rotation: NodeCursor
   readonly random: Random
   readonly signal: AbortSignal
 }
@@ -39,7 +39,7 @@ interface Found {
   readonly diagnosis: Diagnosis
 }
 
-export interface Choice extends Found {
+export interface NodeChoice extends Found {
   /** Undefined when no node fits. */
   readonly nodeName: string | undefined
   /** The scores of the feasible nodes. Empty if there were fewer than two. */
@@ -58,7 +58,7 @@ export function nodesToFind({ nodesTotal, percentage }: { nodesTotal: number; pe
 }
 
 /** Selects a node for the pod, or explains why none fits. @throws errors from plugins and extenders */
-export async function chooseNode(cycle: Cycle): Promise<Choice> {
+export async function chooseNode(cycle: Cycle): Promise<NodeChoice> {
   const { framework, extenders, state, pod, random, signal } = cycle
   const { feasible, diagnosis } = await findFeasible(cycle)
   if (feasible.length <= 1) return { feasible, diagnosis, scores: [], nodeName: feasible[0]?.name }
@@ -68,7 +68,7 @@ export async function chooseNode(cycle: Cycle): Promise<Choice> {
 
 async function findFeasible(cycle: Cycle): Promise<Found> {
   const { framework, state, pod, snapshot } = cycle
-  const rejections = new Map<string, Rejection>()
+  const rejections = new Map<string, SchedulingRejection>()
   const blank: Diagnosis = {
     nodesTotal: snapshot.nodes.length,
     rejections,
@@ -105,7 +105,7 @@ async function findFeasible(cycle: Cycle): Promise<Found> {
 async function filterNodes(
   cycle: Cycle,
   candidates: readonly NodeInfo[],
-  rejections: Map<string, Rejection>,
+  rejections: Map<string, SchedulingRejection>,
 ): Promise<readonly NodeInfo[]> {
   const { framework, extenders, state, pod, snapshot, rotation, signal } = cycle
   const enough = nodesToFind({ nodesTotal: candidates.length, percentage: cycle.percentageOfNodesToScore })

@@ -8,7 +8,7 @@ import { messageOf } from '../lib/platform/assert.ts'
 import type { Log } from '../lib/platform/log.ts'
 import type { TaskGroup } from '../lib/platform/async/tasks.ts'
 import type { PodInfo } from './cache/pod-info.ts'
-import type { SchedulerApi, StatusChange } from './scheduler-api.ts'
+import type { SchedulerApi, PodStatusChange } from './scheduler-api.ts'
 
 export class StatusWriter {
   readonly #api: SchedulerApi
@@ -16,7 +16,7 @@ export class StatusWriter {
   readonly #log: Log
   readonly #onFailure: (uid: string) => void
   /** By uid, the update to send after the in-flight request. */
-  readonly #next = new Map<string, StatusChange | undefined>()
+  readonly #next = new Map<string, PodStatusChange | undefined>()
 
   constructor(options: { api: SchedulerApi; tasks: TaskGroup; log: Log; onFailure: (uid: string) => void }) {
     this.#api = options.api
@@ -25,7 +25,7 @@ export class StatusWriter {
     this.#onFailure = options.onFailure
   }
 
-  write(pod: PodInfo, change: StatusChange): void {
+  write(pod: PodInfo, change: PodStatusChange): void {
     if (this.#next.has(pod.uid)) {
       this.#next.set(pod.uid, { ...this.#next.get(pod.uid), ...change })
       return

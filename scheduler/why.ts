@@ -2,12 +2,12 @@
 import { events } from '../lib/api/core/event.ts'
 import type { Persisted, Pod } from '../lib/api/persisted.ts'
 import type { Event } from '../lib/api/types.ts'
-import { type ApiClient, createInformers } from '../lib/client/index.ts'
+import { type ComponentClient, createInformers } from '../lib/client/index.ts'
 import { TaskGroup } from '../lib/platform/async/tasks.ts'
 import { podInfoOf, withNodeName } from './cache/pod-info.ts'
 import { watchCluster } from './cluster-view.ts'
 import type { SchedulerSettings } from './configuration/settings.ts'
-import { type Explanation, explanationReason, recordedExplanation } from './explanation.ts'
+import { type SchedulingExplanation, explanationReason, recordedExplanation } from './explanation.ts'
 import { createSchedulerApi } from './scheduler-api.ts'
 import type { SchedulerPlatform } from './scheduler-core.ts'
 
@@ -16,9 +16,9 @@ import type { SchedulerPlatform } from './scheduler-core.ts'
  * @throws ApiError, NetworkError
  */
 export async function findRecordedDecision(
-  client: ApiClient,
+  client: ComponentClient,
   pod: Pod,
-): Promise<{ readonly explanation: Explanation; readonly time: string | undefined } | undefined> {
+): Promise<{ readonly explanation: SchedulingExplanation; readonly time: string | undefined } | undefined> {
   const fieldSelector = `involvedObject.uid=${pod.metadata.uid},reason=${explanationReason}`
   const { items } = await client.resource(events, pod.metadata.namespace).list({ fieldSelector })
   // Timestamps have one-second resolution, which is too coarse to order attempts.
@@ -37,9 +37,9 @@ export async function findRecordedDecision(
  */
 export async function decideAgain(
   platform: SchedulerPlatform,
-  question: { readonly client: ApiClient; readonly settings: SchedulerSettings; readonly pod: Pod },
+  question: { readonly client: ComponentClient; readonly settings: SchedulerSettings; readonly pod: Pod },
   signal: AbortSignal,
-): Promise<Explanation | undefined> {
+): Promise<SchedulingExplanation | undefined> {
   const { client, pod } = question
   const profiles = question.settings.profiles.map((profile) => ({
     ...profile,

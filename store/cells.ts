@@ -1,7 +1,7 @@
 /** The store's frames, commands and states are msgpack lists, whose elements are called cells. */
 import { messageOf } from '../lib/platform/assert.ts'
 import { createPackr } from '../lib/platform/encoding/msgpack.ts'
-import { Refusal } from './errors.ts'
+import { StoreRefusal } from './errors.ts'
 import { parseList } from './parse.ts'
 
 const packr = createPackr()
@@ -28,7 +28,7 @@ export function unpackCells(bytes: Uint8Array, what: string): readonly unknown[]
   try {
     decoded = packr.unpack(bytes)
   } catch (error) {
-    throw new Refusal(
+    throw new StoreRefusal(
       'invalid-argument',
       `${what} of ${bytes.length} bytes is not valid msgpack: ${messageOf(error)}`,
     )

@@ -153,24 +153,24 @@ export class ClusterFixture {
 
 const encoder = new TextEncoder()
 
-export const bytes = (text: string): Uint8Array => encoder.encode(text)
-export const text = (value: Uint8Array): string => new TextDecoder().decode(value)
+export const utf8Bytes = (text: string): Uint8Array => encoder.encode(text)
+export const utf8Text = (value: Uint8Array): string => new TextDecoder().decode(value)
 
 /** A transaction of one put. */
-export function putOf(
+export function putTransaction(
   key: string,
   value: string,
   options?: { readonly lease?: string; readonly prevKv?: boolean },
 ) {
   return {
     compare: [],
-    success: [{ type: 'put' as const, key: bytes(key), value: bytes(value), ...options }],
+    success: [{ type: 'put' as const, key: utf8Bytes(key), value: utf8Bytes(value), ...options }],
     failure: [],
   }
 }
 
 /** A transaction of one delete. */
 export function deleteOf(key: string, rangeEnd?: string) {
-  const end = rangeEnd === undefined ? {} : { rangeEnd: bytes(rangeEnd) }
-  return { compare: [], success: [{ type: 'delete' as const, key: bytes(key), ...end }], failure: [] }
+  const end = rangeEnd === undefined ? {} : { rangeEnd: utf8Bytes(rangeEnd) }
+  return { compare: [], success: [{ type: 'delete' as const, key: utf8Bytes(key), ...end }], failure: [] }
 }

@@ -5,10 +5,10 @@
 import t from 'tap'
 import { defined } from '../lib/platform/assert.ts'
 import { CrashPoints } from '../lib/platform/sim/index.ts'
-import { ClusterFixture, type FixtureMember, putOf } from './cluster.fixture.ts'
+import { ClusterFixture, type FixtureMember, putTransaction } from './cluster.fixture.ts'
 import { crashingHost } from './crash-backend.fixture.ts'
 import { showKeyValue } from './mvcc/real.fixture.ts'
-import { toKeyValue } from './mvcc/record.ts'
+import { decodeKeyValue } from './mvcc/record.ts'
 
 // Dozens of cluster simulations can be slow on a busy machine.
 t.setTimeout(240_000)
@@ -41,10 +41,10 @@ class InstallRun {
     const { cluster } = this
     await cluster.start()
     const client = cluster.client('client', ['m1', 'm2'])
-    for (let i = 0; i < 4; i += 1) await cluster.settle(client.txn(putOf(`k${i}`, 'before')))
+    for (let i = 0; i < 4; i += 1) await cluster.settle(client.txn(putTransaction(`k${i}`, 'before')))
     await cluster.world.run(100)
     cluster.kill(this.away)
-    for (let i = 0; i < 25; i += 1) await cluster.settle(client.txn(putOf(`k${i % 5}`, `${i}`)))
+    for (let i = 0; i < 25; i += 1) await cluster.settle(client.txn(putTransaction(`k${i % 5}`, `${i}`)))
     await client.close()
     await cluster.world.run(300)
   }
@@ -79,7 +79,7 @@ class InstallRun {
     const { mvcc } = defined(at.member, at.name).inspect.machine.state
     const all = { range: { start: '', end: undefined }, limit: 0, revision: 0 }
     const { records } = mvcc.range({ ...all, isKeysOnly: false, isCountOnly: false, skipsCount: false })
-    return `${mvcc.revision}: ${records.map((record) => showKeyValue(toKeyValue(record))).join('; ')}`
+    return `${mvcc.revision}: ${records.map((record) => showKeyValue(decodeKeyValue(record))).join('; ')}`
   }
 
   /** Describes any inconsistency on m3. */

@@ -7,10 +7,10 @@ import t from 'tap'
 import { defined } from '../lib/platform/assert.ts'
 import { CrashPoints } from '../lib/platform/sim/index.ts'
 import type { StoreClient } from './client/index.ts'
-import { bytes, ClusterFixture, deleteOf, putOf } from './cluster.fixture.ts'
+import { utf8Bytes, ClusterFixture, deleteOf, putTransaction } from './cluster.fixture.ts'
 import { crashingHost } from './crash-backend.fixture.ts'
 import { showKeyValue } from './mvcc/real.fixture.ts'
-import { toKeyValue } from './mvcc/record.ts'
+import { decodeKeyValue } from './mvcc/record.ts'
 
 // Hundreds of simulated runs can be slow on a busy machine.
 t.setTimeout(240_000)
@@ -23,7 +23,10 @@ const concurrencyMax = 3
 type Step = (client: StoreClient) => Promise<unknown>
 
 const puts = (count: number, from: number): readonly Step[] =>
-  Array.from({ length: count }, (_, i) => (client) => client.txn(putOf(`k${(from + i) % 3}`, `${from + i}`)))
+  Array.from(
+    { length: count },
+    (_, i) => (client) => client.txn(putTransaction(`k${(from + i) % 3}`, `${from + i}`)),
+  )
 
 /** Fills segments, triggers checkpoints, ends a key's history with a delete, and compacts. */
 const workload: readonly Step[] = [
@@ -108,7 +111,7 @@ class CrashRun {
     await this.cluster.restart(this.#member)
     this.client = this.cluster.client('client after restart')
     // A linearizable read waits until the whole log is committed and applied.
-    await this.cluster.settle(this.client.range({ key: bytes('k') }))
+    await this.cluster.settle(this.client.range({ key: utf8Bytes('k') }))
   }
 
   /** Returns all observable state as text. */
@@ -126,7 +129,7 @@ class CrashRun {
         isCountOnly: false,
         skipsCount: false,
       })
-      lines.push(`${revision}: ${records.map((record) => showKeyValue(toKeyValue(record))).join('; ')}`)
+      lines.push(`${revision}: ${records.map((record) => showKeyValue(decodeKeyValue(record))).join('; ')}`)
     }
     return lines.join('\n')
   }

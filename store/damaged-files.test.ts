@@ -12,17 +12,17 @@ import { createNodeDisk } from '../lib/platform/node/disk.ts'
 import type { Platform } from '../lib/platform/platform.ts'
 import { SimWorld } from '../lib/platform/sim/index.ts'
 import { complete } from '../lib/platform/async/slices.ts'
-import { Identity } from '../raft/driver/identity.ts'
+import { RaftIdentity } from '../raft/driver/identity.ts'
 import { toLogIndex, toMemberId, toTerm } from '../raft/index.ts'
 import { createLevelHost } from './backend/level/level-backend.ts'
-import { putOf } from './cluster.fixture.ts'
+import { putTransaction } from './cluster.fixture.ts'
 import { BackendError } from './errors.ts'
 import { openStoreMachine } from './machine/boot.ts'
 import { readCheckpointFile, writeCheckpointFile } from './machine/checkpoint-file.ts'
 import { type Command, encodeFrame } from './machine/command.ts'
 import type { StoreMachine } from './machine/state-machine.ts'
 import { showKeyValue } from './mvcc/real.fixture.ts'
-import { toKeyValue } from './mvcc/record.ts'
+import { decodeKeyValue } from './mvcc/record.ts'
 import { createIdentity, findIdentity } from './server/identity.ts'
 import { encodeTxn } from './txn/txn-codec.ts'
 
@@ -38,7 +38,7 @@ interface SmallFile {
 
 const memberId = toMemberId('00000000000000aa')
 const raftIdentity = ({ disk, random }: Platform) =>
-  Identity.open({ disk, random, directory: '/data/wal', clusterId: 'c0ffee', memberId })
+  RaftIdentity.open({ disk, random, directory: '/data/wal', clusterId: 'c0ffee', memberId })
 
 const smallFiles: readonly SmallFile[] = [
   {
@@ -117,7 +117,7 @@ function openMachine(directory: string): Promise<StoreMachine> {
 function dumpState({ state }: StoreMachine): string {
   const all = { range: { start: '', end: undefined }, limit: 0, revision: 0 }
   const { records } = state.mvcc.range({ ...all, isKeysOnly: false, isCountOnly: false, skipsCount: false })
-  return `${state.index} ${state.mvcc.revision}: ${records.map((record) => showKeyValue(toKeyValue(record))).join('; ')}`
+  return `${state.index} ${state.mvcc.revision}: ${records.map((record) => showKeyValue(decodeKeyValue(record))).join('; ')}`
 }
 
 void t.test('bit flips in LevelDB’s own files yield the checkpointed state or an error', async (t) => {
@@ -132,7 +132,7 @@ void t.test('bit flips in LevelDB’s own files yield the checkpointed state or 
   }
   apply(1, { kind: 'tick' })
   for (let i = 2; i <= 21; i += 1)
-    apply(i, { kind: 'txn', request: encodeTxn(putOf(`k${i % 7}`, `value ${i}`)) })
+    apply(i, { kind: 'txn', request: encodeTxn(putTransaction(`k${i % 7}`, `value ${i}`)) })
   const wanted = dumpState(machine)
   await machine.close()
   let refused = 0

@@ -2,13 +2,13 @@
  * The store's errors, classified by whether every member would get the same error when applying the same
  * entry to the same state.
  *
- * - A `Refusal` is deterministic. The entry counts as applied and the proposer receives the error code.
+ * - A `StoreRefusal` is deterministic. The entry counts as applied and the proposer receives the error code.
  * - A `BackendError` is a local storage failure. The member halts rather than diverge.
  */
 import { StoreError, type StoreErrorCode } from './client/store-client.ts'
 
 /** A deterministic rejection of a command. */
-export class Refusal extends StoreError {
+export class StoreRefusal extends StoreError {
   constructor(code: StoreErrorCode, message: string, options?: { revision?: number }) {
     super(code, message, options)
     this.name = 'Refusal'

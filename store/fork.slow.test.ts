@@ -4,8 +4,8 @@
  */
 import t, { type Test } from 'tap'
 import { defined } from '../lib/platform/assert.ts'
-import { bytes, ClusterFixture, type FixtureMember, putOf, text } from './cluster.fixture.ts'
-import { toKeyValue } from './mvcc/record.ts'
+import { utf8Bytes, ClusterFixture, type FixtureMember, putTransaction, utf8Text } from './cluster.fixture.ts'
+import { decodeKeyValue } from './mvcc/record.ts'
 
 t.setTimeout(120_000)
 
@@ -16,13 +16,13 @@ interface Shape {
   readonly newWrites: number
 }
 
-const key = bytes('key')
+const key = utf8Bytes('key')
 const running = (at: FixtureMember) => defined(at.member, `running member ${at.name}`)
 
 async function write(cluster: ClusterFixture, value: string, count: number): Promise<void> {
   const client = cluster.client()
   for (let done = 0; done < count; done += 1)
-    await cluster.settle(client.txn(putOf('key', value), { timeoutMs: 1_500 }))
+    await cluster.settle(client.txn(putTransaction('key', value), { timeoutMs: 1_500 }))
   await cluster.settle(client.close())
   await cluster.world.run(50)
 }
@@ -36,7 +36,7 @@ function read(cluster: ClusterFixture, at: FixtureMember, serializable = false):
         resolve(
           result instanceof Error
             ? result.code
-            : result.records.map((record) => text(toKeyValue(record).value)).join(),
+            : result.records.map((record) => utf8Text(decodeKeyValue(record).value)).join(),
         ),
       ),
     ),

@@ -11,11 +11,11 @@ export {
   startStoreMember,
   type StoreMember,
 } from './server/member.ts'
-export { type ByteSource, SnapshotFileError } from './snapshot-file/bolt-reader.ts'
+export { type RandomAccessFile, SnapshotFileError } from './snapshot-file/bolt-reader.ts'
 export {
   defaultBumpRevision,
   type RestoreOptions,
-  type Restored,
+  type RestoreResult,
   restoreSnapshot,
 } from './snapshot-file/snapshot-restore.ts'
 export { type LogEnd, type OfflineMember, readLogEnd, salvageSnapshot } from './server/offline.ts'

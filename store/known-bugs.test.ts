@@ -5,12 +5,12 @@ import { SimWorld } from '../lib/platform/sim/index.ts'
 import { complete } from '../lib/platform/async/slices.ts'
 import { type ConfState, toLogIndex, toMemberId, toTerm } from '../raft/index.ts'
 import { MemoryBackendHost } from './backend/memory/memory-backend.ts'
-import { bytes, ClusterFixture, type FixtureMember, putOf } from './cluster.fixture.ts'
+import { utf8Bytes, ClusterFixture, type FixtureMember, putTransaction } from './cluster.fixture.ts'
 import { openStoreMachine } from './machine/boot.ts'
 import { encodeFrame } from './machine/command.ts'
 import type { StoreMachine } from './machine/state-machine.ts'
 import { showKeyValue } from './mvcc/real.fixture.ts'
-import { toKeyValue } from './mvcc/record.ts'
+import { decodeKeyValue } from './mvcc/record.ts'
 import { encodeTxn } from './txn/txn-codec.ts'
 
 // Cluster simulations can be slow on a busy machine.
@@ -47,17 +47,17 @@ void t.test(
     const others = cluster.members.filter((member) => member !== away).map(({ name }) => name)
     const writer = cluster.client('writer', others)
     const watcher = cluster.client('watcher', [away.name])
-    const watch = watcher.watch({ key: bytes('k'), rangeEnd: bytes('l'), startRevision: 2 })
+    const watch = watcher.watch({ key: utf8Bytes('k'), rangeEnd: utf8Bytes('l'), startRevision: 2 })
     const seen: number[] = []
     const reading = (async () => {
       for (let batch = await watch.read(); batch; batch = await watch.read()) {
         seen.push(...batch.events.map(({ kv }) => kv.modRevision))
       }
     })()
-    await cluster.settle(writer.txn(putOf('k0', '0')))
+    await cluster.settle(writer.txn(putTransaction('k0', '0')))
     await cluster.world.run(300)
     isolate(cluster, away)
-    for (let i = 1; i < 80; i += 1) await cluster.settle(writer.txn(putOf(`k${i % 5}`, `${i}`)))
+    for (let i = 1; i < 80; i += 1) await cluster.settle(writer.txn(putTransaction(`k${i % 5}`, `${i}`)))
 
     cluster.world.network.links.healAll()
     await cluster.world.runUntil(() => away.member?.status().revision === 81, 10_000)
@@ -80,7 +80,7 @@ void t.test(
     await cluster.start()
     const client = cluster.client()
     const lease = await cluster.settle(client.leaseGrant(5))
-    await cluster.settle(client.txn(putOf('leased', '1', { lease })))
+    await cluster.settle(client.txn(putTransaction('leased', '1', { lease })))
     const old = await cluster.waitForLeader()
     old.process.machine.disk.faults.syncUs = [600_000_000, 600_000_001]
     const stalledAtMs = cluster.world.nowMs
@@ -99,7 +99,7 @@ void t.test(
       'reader',
       others.map(({ name }) => name),
     )
-    const found = await cluster.settle(away.range({ key: bytes('leased') }))
+    const found = await cluster.settle(away.range({ key: utf8Bytes('leased') }))
     t.equal(found.count, 1, 'the lease survives although its TTL has passed on the old leader')
     t.same(cluster.world.violations, [])
   },
@@ -133,7 +133,7 @@ class Fixture {
 
   fill(machine: StoreMachine, to: number, value: string): void {
     for (let index = machine.state.index + 1; index <= to; index += 1) {
-      const request = encodeTxn(putOf(`k${index % 5}`, `${value} ${index}`))
+      const request = encodeTxn(putTransaction(`k${index % 5}`, `${value} ${index}`))
       const data = encodeFrame({ leaseClockMs: index, commands: [{ kind: 'txn', request }] })
       const entry = { index: toLogIndex(index), term: toTerm(1), kind: 'normal' as const, data }
       complete(machine.apply([index === 1 ? { entry, confState } : { entry }]))
@@ -157,7 +157,7 @@ class Fixture {
 function dumpState({ state }: StoreMachine): string {
   const all = { range: { start: '', end: undefined }, limit: 0, revision: 0 }
   const { records } = state.mvcc.range({ ...all, isKeysOnly: false, isCountOnly: false, skipsCount: false })
-  return `${state.index} ${state.mvcc.revision}: ${records.map((record) => showKeyValue(toKeyValue(record))).join('; ')}`
+  return `${state.index} ${state.mvcc.revision}: ${records.map((record) => showKeyValue(decodeKeyValue(record))).join('; ')}`
 }
 
 void t.test(

@@ -1,11 +1,11 @@
 /** Requests that take several turns of the event loop, and what others see between those turns. */
 import t from 'tap'
 import { defined } from '../lib/platform/assert.ts'
-import type { Operation } from './client/store-client.ts'
-import { bytes, ClusterFixture, deleteOf, putOf, text } from './cluster.fixture.ts'
+import type { TxnOperation } from './client/store-client.ts'
+import { utf8Bytes, ClusterFixture, deleteOf, putTransaction, utf8Text } from './cluster.fixture.ts'
 
 const keyCount = 9000
-const all = { key: bytes('k'), rangeEnd: bytes('l') }
+const all = { key: utf8Bytes('k'), rangeEnd: utf8Bytes('l') }
 const keyOf = (number: number) => `k${String(number).padStart(5, '0')}`
 const digitOf = (number: number) => String((number * 7) % 10)
 
@@ -14,10 +14,14 @@ async function filled() {
   await cluster.start()
   const at = await cluster.waitForLeader()
   const client = cluster.client()
-  const run = (...success: Operation[]) => cluster.settle(client.txn({ compare: [], success, failure: [] }))
+  const run = (...success: TxnOperation[]) =>
+    cluster.settle(client.txn({ compare: [], success, failure: [] }))
   for (let from = 0; from < keyCount; from += 100)
     await run(
-      ...Array.from({ length: 100 }, (_, n) => putOf(keyOf(from + n), digitOf(from + n)).success).flat(),
+      ...Array.from(
+        { length: 100 },
+        (_, n) => putTransaction(keyOf(from + n), digitOf(from + n)).success,
+      ).flat(),
     )
   const member = defined(at.member, 'the member')
   const betweenSlices = (act: () => void) =>
@@ -42,12 +46,12 @@ void t.test('no read or watch sees half of a large deletion', async (t) => {
   await cluster.world.run(100)
   const [deleted] = (await run({ type: 'delete', ...all, prevKv: true })).results
   t.equal(
-    deleted?.type === 'delete' && deleted.prevKvs.map(({ key }) => text(key)).join(),
+    deleted?.type === 'delete' && deleted.prevKvs.map(({ key }) => utf8Text(key)).join(),
     [...Array(keyCount).keys()].map(keyOf).join(),
   )
   t.ok(counts.length > 8, `it took ${counts.length} turns`)
   t.same(new Set(counts), new Set([0]))
-  await run(...putOf('z', 'evicts the deletion from memory').success)
+  await run(...putTransaction('z', 'evicts the deletion from memory').success)
   for (const batch of [synced, watch()]) t.equal((await cluster.settle(batch))?.events.length, keyCount)
 })
 
@@ -74,7 +78,7 @@ void t.test('a transaction that compares and sorts every key takes turns, and no
   const { revision } = member.status()
   const response = await cluster.settle(
     client.txn({
-      compare: [{ ...all, target: 'value', operator: '<', value: bytes('a') }],
+      compare: [{ ...all, target: 'value', operator: '<', value: utf8Bytes('a') }],
       success: [{ type: 'range', ...all, sort: { target: 'value', order: 'descend' } }],
       failure: [],
     }),
@@ -85,7 +89,7 @@ void t.test('a transaction that compares and sorts every key takes turns, and no
   const keys = response.results
     .filter((result) => result.type === 'range')
     .flatMap((result) => result.kvs)
-    .map(({ key }) => text(key))
+    .map(({ key }) => utf8Text(key))
   t.equal(keys.join(), expected.join())
   t.equal(response.revision, revision)
   t.ok(turns > 16)

@@ -30,24 +30,24 @@ interface Release {
 
 const text = readFileSync(new URL('./testdata/level-1.json', import.meta.url), 'utf8')
 /** Hex-encoded frames and the state of three members. */
-export const release: Release = JSON.parse(text) as Release // unsafe: checked-in test data
+export const releasedData: Release = JSON.parse(text) as Release // unsafe: checked-in test data
 
 export const fromHex = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, 'hex'))
 
 /** How the member stopped: a clean shutdown or SIGKILL. */
-export type Ending = 'clean' | 'killed'
+export type ShutdownKind = 'clean' | 'killed'
 
 /** The files of a member's data directory, by path within it. */
-export function filesOf(ending: Ending, member: string): ReadonlyMap<string, Uint8Array> {
+export function filesOf(ending: ShutdownKind, member: string): ReadonlyMap<string, Uint8Array> {
   const prefix = `${ending}/${member}/`
-  const found = Object.entries(release.files).filter(([path]) => path.startsWith(prefix))
+  const found = Object.entries(releasedData.files).filter(([path]) => path.startsWith(prefix))
   return new Map(
     found.map(([path, packed]) => [path.slice(prefix.length), gunzipSync(Buffer.from(packed, 'base64'))]),
   )
 }
 
 /** Writes a data directory to the real disk. The caller must remove it. */
-export function layOut(ending: Ending, member: string): { readonly directory: string; remove(): void } {
+export function layOut(ending: ShutdownKind, member: string): { readonly directory: string; remove(): void } {
   const directory = mkdtempSync(`${tmpdir()}/skedia-release-`)
   for (const [path, bytes] of filesOf(ending, member)) {
     mkdirSync(dirname(`${directory}/${path}`), { recursive: true })
@@ -57,8 +57,8 @@ export function layOut(ending: Ending, member: string): { readonly directory: st
 }
 
 /** Returns the contents and name of a member's LevelDB database. */
-export async function backendOf(
-  ending: Ending,
+export async function releasedBackendOf(
+  ending: ShutdownKind,
   member: string,
 ): Promise<{ readonly database: string; readonly entries: readonly BackendEntry[] }> {
   const { directory, remove } = layOut(ending, member)

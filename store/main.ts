@@ -16,7 +16,7 @@ import { runComponent, type RunningComponent } from '../lib/component/run-compon
 import { ensureSelfSigned } from './startup/auto-tls.ts'
 import { defineFlags, type StoreFlags, type StoreUrl } from './startup/flags.ts'
 import { ignoredFlagWarnings } from './startup/ignored-flags.ts'
-import { type StoreSettings, settingsOf, type TlsSource } from './startup/settings.ts'
+import { type StoreSettings, storeSettingsOf, type TlsSource } from './startup/settings.ts'
 import { type ComponentPlatform, parseFlags } from '../lib/component/entry-point.ts'
 import { detailOf } from './startup/member-detail.ts'
 import { PeerProbes } from './startup/peer-probes.ts'
@@ -35,7 +35,7 @@ export async function run(
   const command = parseFlags(defineFlags, argv)
   const flags = command.opts<StoreFlags>()
   const { name } = flags
-  const settings = settingsOf(flags, platform.cwd)
+  const settings = storeSettingsOf(flags, platform.cwd)
   const network = everyPeerUrl(platform.network, settings.listenPeers)
   const start = async (platform: ComponentPlatform): Promise<RunningComponent> => {
     for (const warning of [...settings.warnings, ...ignoredFlagWarnings(command, platform.env)])

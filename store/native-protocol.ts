@@ -27,31 +27,31 @@
  * not poll. The leader also pushes "silent" when another member stops responding. Clients before 0.9.0 ignore
  * that message.
  */
-import { showValue } from '../lib/platform/encoding/msgpack.ts'
+import { describeDecoded } from '../lib/platform/encoding/msgpack.ts'
 import { packCells, unpackCells } from './cells.ts'
 import type { MemberStatus, StoreErrorCode } from './client/store-client.ts'
-import { Refusal } from './errors.ts'
+import { StoreRefusal } from './errors.ts'
 import { parseCount, parseFlag, parseList, parseMs, parseOptionalText, parseText } from './parse.ts'
 
-export const protocolVersion = 1
+export const nativeProtocolVersion = 1
 
 /** Maximum size of a frame sent to a member. A single request is at most 1.5 MiB by default. */
 export const requestFrameBytesMax = 4 * 1024 * 1024
 /** Maximum size of a frame from a member. Ranges are paginated, but a transaction's reads may be large. */
 export const responseFrameBytesMax = 512 * 1024 * 1024
 
-export type Message = readonly unknown[]
+export type NativeMessage = readonly unknown[]
 
 /** The client handles `not-leader` by retrying on the leader, so callers never see it. */
 export type WireErrorCode = StoreErrorCode | 'not-leader'
 
 /** Encodes a frame. `sizeBytes` is an estimate of its size. */
-export function encodeMessages(messages: readonly Message[], sizeBytes = 0): Uint8Array {
+export function encodeNativeMessages(messages: readonly NativeMessage[], sizeBytes = 0): Uint8Array {
   return packCells(messages, sizeBytes)
 }
 
 /** @throws Refusal `invalid-argument` if the frame is not a list of lists */
-export function decodeMessages(frame: Uint8Array): readonly Message[] {
+export function decodeNativeMessages(frame: Uint8Array): readonly NativeMessage[] {
   return unpackCells(frame, 'a frame').map((message) => parseList(message, 'message'))
 }
 
@@ -71,13 +71,13 @@ export interface MemberEndpoint {
 }
 
 /** `memberEndpoints` lists every member with a known client address. */
-export function leaderMessage(hint: LeaderHint, memberEndpoints: readonly MemberEndpoint[]): Message {
+export function leaderMessage(hint: LeaderHint, memberEndpoints: readonly MemberEndpoint[]): NativeMessage {
   const { leaderId, term, host, port } = hint
   const members = memberEndpoints.map((member) => [member.id, member.host, member.port])
   return ['leader', leaderId ?? null, term, host ?? null, port, members]
 }
 
-export function parseLeader(message: Message): LeaderHint {
+export function parseLeader(message: NativeMessage): LeaderHint {
   return {
     leaderId: parseOptionalText(message[1], 'leader id'),
     term: parseCount(message[2], 'term'),
@@ -86,7 +86,7 @@ export function parseLeader(message: Message): LeaderHint {
   }
 }
 
-export function parseMemberEndpoints(message: Message): readonly MemberEndpoint[] {
+export function parseMemberEndpoints(message: NativeMessage): readonly MemberEndpoint[] {
   return parseList(message[5], 'members').map((member) => {
     const cells = parseList(member, 'member')
     return {
@@ -103,17 +103,17 @@ export interface MemberHello {
   readonly name: string
 }
 
-export function helloMessage(hello: MemberHello): Message {
-  return ['hello', protocolVersion, hello.clusterId, hello.memberId, hello.name, true]
+export function helloMessage(hello: MemberHello): NativeMessage {
+  return ['hello', nativeProtocolVersion, hello.clusterId, hello.memberId, hello.name, true]
 }
 
 /** Wraps a request so that any member forwards it to the leader. */
-export function wrapForwarded([requestType, id, ...cells]: Message): Message {
+export function wrapForwarded([requestType, id, ...cells]: NativeMessage): NativeMessage {
   return ['pass-on', id, requestType, ...cells]
 }
 
 /** The inverse of `wrapForwarded`. */
-export function unwrapForwarded([, id, requestType, ...cells]: Message): Message {
+export function unwrapForwarded([, id, requestType, ...cells]: NativeMessage): NativeMessage {
   return [requestType, id, ...cells]
 }
 
@@ -123,7 +123,7 @@ export interface ReceivedHello extends MemberHello {
 }
 
 /** @throws Refusal on a protocol version mismatch */
-export function parseHello(message: Message): ReceivedHello {
+export function parseHello(message: NativeMessage): ReceivedHello {
   checkVersion(message)
   return {
     clusterId: parseText(message[2], 'cluster id'),
@@ -134,16 +134,16 @@ export function parseHello(message: Message): ReceivedHello {
 }
 
 /** @throws Refusal on a protocol version mismatch */
-export function checkVersion(message: Message): void {
-  if (message[0] !== 'hello' || message[1] !== protocolVersion) {
-    throw new Refusal(
+export function checkVersion(message: NativeMessage): void {
+  if (message[0] !== 'hello' || message[1] !== nativeProtocolVersion) {
+    throw new StoreRefusal(
       'invalid-argument',
-      `the other side uses version ${showValue(message[1])} of the store protocol, but this side uses ${protocolVersion}`,
+      `the other side uses version ${describeDecoded(message[1])} of the store protocol, but this side uses ${nativeProtocolVersion}`,
     )
   }
 }
 
-export function statusMessage(id: number, status: MemberStatus): Message {
+export function statusMessage(id: number, status: MemberStatus): NativeMessage {
   return [
     'status',
     id,
@@ -169,7 +169,7 @@ export function statusMessage(id: number, status: MemberStatus): Message {
   ]
 }
 
-export function parseStatus(message: Message): MemberStatus {
+export function parseStatus(message: NativeMessage): MemberStatus {
   return {
     id: parseText(message[2], 'id'),
     name: parseText(message[3], 'name'),
@@ -249,7 +249,7 @@ const codes: Readonly<Record<WireErrorCode, true>> = {
   'not-leader': true,
 }
 
-export interface WireError {
+export interface NativeError {
   readonly code: WireErrorCode
   readonly text: string
   readonly revision: number | undefined
@@ -265,7 +265,7 @@ export function toErrorCode(text: string): StoreErrorCode | undefined {
 }
 
 /** The error in an `error` or `unwatched` message. */
-export function parseError(message: Message): WireError {
+export function parseError(message: NativeMessage): NativeError {
   const code = parseText(message[2], 'error code')
   return {
     // An unknown code comes from a newer release and does not show whether the write happened.

@@ -1,9 +1,9 @@
 /** Validators for decoded msgpack values. Each throws `invalid-argument` with the field's name. */
-import { showValue } from '../lib/platform/encoding/msgpack.ts'
-import { Refusal } from './errors.ts'
+import { describeDecoded } from '../lib/platform/encoding/msgpack.ts'
+import { StoreRefusal } from './errors.ts'
 
 function refuse(what: string, wanted: string, value: unknown): never {
-  throw new Refusal('invalid-argument', `${what} must be ${wanted}, found ${showValue(value)}`)
+  throw new StoreRefusal('invalid-argument', `${what} must be ${wanted}, found ${describeDecoded(value)}`)
 }
 
 export function parseList(value: unknown, what: string): readonly unknown[] {

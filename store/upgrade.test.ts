@@ -10,19 +10,26 @@ import { createNodeCrypto } from '../lib/platform/node/crypto.ts'
 import { createNodeDisk } from '../lib/platform/node/disk.ts'
 import { CrashPoints } from '../lib/platform/sim/index.ts'
 import type { WireMessage } from '../raft/message.ts'
-import { decodeMessages, encodeMessages } from '../raft/transport/codec.ts'
+import { decodeRaftMessages, encodeRaftMessages } from '../raft/transport/codec.ts'
 import { toMemberId } from '../raft/types.ts'
 import { createLevelHost } from './backend/level/level-backend.ts'
 import { type KeyValue, type StoreClient, StoreError } from './client/index.ts'
-import { bytes, ClusterFixture, type FixtureMember, putOf } from './cluster.fixture.ts'
+import { utf8Bytes, ClusterFixture, type FixtureMember, putTransaction } from './cluster.fixture.ts'
 import { crashingHost } from './crash-backend.fixture.ts'
-import { backendOf, type Ending, filesOf, fromHex, layOut, release } from './level-1.fixture.ts'
+import {
+  releasedBackendOf,
+  type ShutdownKind,
+  filesOf,
+  fromHex,
+  layOut,
+  releasedData,
+} from './level-1.fixture.ts'
 import { openStoreMachine } from './machine/boot.ts'
 import { levelOfRelease, levelToRaise } from './machine/cluster-level.ts'
 import { decodeFrame, encodeFrame } from './machine/command.ts'
 import type { StoreMachine } from './machine/state-machine.ts'
-import { apply, Fixture, confState, entryOf } from './machine/state-machine.fixture.ts'
-import { allRecordKeys, toKeyValue } from './mvcc/record.ts'
+import { apply, MachineFixture, fixtureConfState, entryOf } from './machine/state-machine.fixture.ts'
+import { allRecordKeys, decodeKeyValue } from './mvcc/record.ts'
 import { isBlock } from './records/block.ts'
 import { readRange } from './txn/read-range.ts'
 
@@ -36,12 +43,12 @@ function lineOf(kv: KeyValue): string {
   return [toHex(kv.key), toHex(kv.value), createRevision, modRevision, version, lease ?? '-'].join(' ')
 }
 
-const wanted = release.picture.kvs.map(({ key, value, create, mod, version, lease }) =>
+const wanted = releasedData.picture.kvs.map(({ key, value, create, mod, version, lease }) =>
   [key, value, create, mod, version, lease ?? '-'].join(' '),
 )
 
 /** Loads the old cluster's three members onto simulated machines, without starting them. */
-async function oldCluster(seed: bigint, ending: Ending): Promise<ClusterFixture> {
+async function oldCluster(seed: bigint, ending: ShutdownKind): Promise<ClusterFixture> {
   const cluster = new ClusterFixture({
     seed,
     config: { initialClusterToken: 'upgrade', raftTuning: { snapshotEntries: 40, catchUpEntries: 20 } },
@@ -52,7 +59,7 @@ async function oldCluster(seed: bigint, ending: Ending): Promise<ClusterFixture>
     for (const [path, content] of filesOf(ending, member.name)) {
       if (!path.startsWith('db-')) member.process.platform.disk.replaceFile(`/data/${path}`, content)
     }
-    const { database, entries } = await backendOf(ending, member.name)
+    const { database, entries } = await releasedBackendOf(ending, member.name)
     const backend = await member.host.open(database, { onFailure: () => {} })
     backend.write(entries.map(([key, value]) => ({ key, value })))
     await cluster.settle(new Promise((resolve) => backend.checkpoint(resolve)))
@@ -69,14 +76,14 @@ async function linesOf(cluster: ClusterFixture, member: FixtureMember): Promise<
 }
 
 function linesIn({ state }: StoreMachine): readonly string[] {
-  return readRange(state.mvcc, everything).records.map((record) => lineOf(toKeyValue(record)))
+  return readRange(state.mvcc, everything).records.map((record) => lineOf(decodeKeyValue(record)))
 }
 
 /** Retries a put while its outcome is unknown. */
 async function putUntilKnown(client: StoreClient, key: string): Promise<void> {
   for (let tries = 0; tries < 3; tries += 1) {
     try {
-      await client.txn(putOf(key, 'written while one is away'))
+      await client.txn(putTransaction(key, 'written while one is away'))
       return
     } catch (error) {
       if (!(error instanceof StoreError) || error.code !== 'unknown-outcome') throw error
@@ -90,12 +97,14 @@ for (const ending of ['clean', 'killed'] as const) {
     await cluster.start()
     for (const member of cluster.members) t.same(await linesOf(cluster, member), wanted, member.name)
     const client = cluster.client()
-    const put = await cluster.settle(client.txn(putOf('new', '1')))
-    t.equal(put.revision, release.picture.revision + 1)
-    const history = client.range({ ...everything, revision: release.picture.compactRevision - 1 })
+    const put = await cluster.settle(client.txn(putTransaction('new', '1')))
+    t.equal(put.revision, releasedData.picture.revision + 1)
+    const history = client.range({ ...everything, revision: releasedData.picture.compactRevision - 1 })
     await t.rejects(cluster.settle(history), { code: 'compacted' }, 'the compaction is preserved')
-    await cluster.settle(client.leaseRevoke(release.picture.lease))
-    const after = await cluster.settle(client.range({ key: bytes('leased/'), rangeEnd: bytes('leased0') }))
+    await cluster.settle(client.leaseRevoke(releasedData.picture.lease))
+    const after = await cluster.settle(
+      client.range({ key: utf8Bytes('leased/'), rangeEnd: utf8Bytes('leased0') }),
+    )
     t.same(after.kvs, [], 'a lease from the old release still owns and deletes its keys')
     t.same(cluster.world.violations, [])
   })
@@ -107,7 +116,7 @@ void t.test('a member opens its own LevelDB of level 1 in place', async (t) => {
   const platform = { disk: createNodeDisk(), log: silentLog, fatal: () => {} }
   const machine = await openStoreMachine(platform, { directory, host })
   t.same(linesIn(machine), wanted)
-  t.equal(machine.state.mvcc.revision, release.picture.revision)
+  t.equal(machine.state.mvcc.revision, releasedData.picture.revision)
   await machine.close()
   remove()
 })
@@ -133,15 +142,15 @@ void t.test('the cluster keeps its data and serves through rolling restarts and 
 
 const ends = { from: toMemberId('00000000000000aa'), to: toMemberId('00000000000000bb') }
 void t.test('every level 1 message decodes and re-encodes to the same bytes', async (t) => {
-  for (const [type, hex] of Object.entries(release.frames.messages)) {
-    const decoded: readonly WireMessage[] = decodeMessages(fromHex(hex), ends)
+  for (const [type, hex] of Object.entries(releasedData.frames.messages)) {
+    const decoded: readonly WireMessage[] = decodeRaftMessages(fromHex(hex), ends)
     t.equal(decoded[0]?.type, type)
-    t.equal(toHex(encodeMessages(decoded)), hex, `${type}, again`)
+    t.equal(toHex(encodeRaftMessages(decoded)), hex, `${type}, again`)
   }
 })
 
 void t.test('every level 1 command decodes and re-encodes to the same bytes', async (t) => {
-  for (const [kind, hex] of Object.entries(release.frames.commands)) {
+  for (const [kind, hex] of Object.entries(releasedData.frames.commands)) {
     const frame = decodeFrame(fromHex(hex))
     const isRetired = kind === 'announce'
     t.equal(frame.commands[0]?.kind, isRetired ? 'tick' : kind)
@@ -150,10 +159,10 @@ void t.test('every level 1 command decodes and re-encodes to the same bytes', as
 })
 
 void t.test('power loss at any step of the conversion loses no data', async (t) => {
-  const { database, entries } = await backendOf('clean', 'm1')
+  const { database, entries } = await releasedBackendOf('clean', 'm1')
   const checkpoint = defined(filesOf('clean', 'm1').get('checkpoint'), 'checkpoint file')
   const convert = async (crashAt: number | undefined, seed: number) => {
-    const fixture = new Fixture(BigInt(seed))
+    const fixture = new MachineFixture(BigInt(seed))
     const { platform } = fixture.process
     platform.disk.makeDirectory('/data')
     platform.disk.syncDirectory('/')
@@ -189,7 +198,7 @@ void t.test(
     const before = levelOfRelease - 1
     const status = (peerLevels: Readonly<Record<string, number>>) => ({
       role: 'leader' as const,
-      confState: { ...confState, voters: [ends.from], learners: [ends.to] },
+      confState: { ...fixtureConfState, voters: [ends.from], learners: [ends.to] },
       peerLevels: { [ends.from]: levelOfRelease, ...peerLevels },
     })
     const ready = status({ [ends.to]: levelOfRelease })
@@ -202,7 +211,7 @@ void t.test(
 )
 
 void t.test('a member halts on an unsupported level in the log or on disk', async (t) => {
-  const fixture = new Fixture(1n)
+  const fixture = new MachineFixture(1n)
   const machine = await fixture.open()
   const level = levelOfRelease + 1
   t.throws(() => apply(machine, [entryOf(1, [{ kind: 'raise-level', level }])]), { message: /newer release/ })

@@ -21,10 +21,10 @@ import { JsonPathError, parseJsonPath } from '../lib/api/meta/json-path.ts'
 import { applyJsonPatch } from '../lib/api/meta/patch/json-patch.ts'
 import { applyStrategicMergePatch } from '../lib/api/meta/patch/strategic-merge-patch.ts'
 import { canonicalQuantity } from '../lib/api/meta/quantity.ts'
-import { definitionOf } from '../lib/api/meta/schema.ts'
+import { schemaDefinitionOf } from '../lib/api/meta/schema.ts'
 import { parseLabelSelector, SelectorError } from '../lib/api/meta/selector.ts'
 import { ApiError } from '../lib/api/meta/status.ts'
-import { parseTime } from '../lib/api/meta/time.ts'
+import { parseApiTime } from '../lib/api/meta/time.ts'
 import { certificateRequest } from '../lib/api/testing/certificate-requests.ts'
 import { createZPages } from '../lib/api/z-pages.ts'
 import { parseAccept } from '../apiserver/pipeline/negotiation.ts'
@@ -33,7 +33,7 @@ import { decodeContinue } from '../apiserver/storage/continue-token.ts'
 import { queryFor, readQuery, writeQuery } from '../addons/dns/message.ts'
 import { expander } from '../kubelet/containers/environment.ts'
 import { parseChallenges } from '../kubelet/images/challenges.ts'
-import { ManifestError, parseManifest } from '../kubelet/images/manifest.ts'
+import { ManifestError, parseImageManifest } from '../kubelet/images/manifest.ts'
 import { parseReference } from '../kubelet/images/reference.ts'
 import { ImageError } from '../kubelet/images/image-service.ts'
 import { DerError } from '../lib/platform/encoding/der.ts'
@@ -44,14 +44,14 @@ import { ProtoError } from '../lib/platform/encoding/protobuf/reader.ts'
 import { parseRevocations } from '../lib/platform/cryptography/revocation-list.ts'
 import { checkDamagedInput, slowestRepetition } from '../lib/platform/testing/damage.ts'
 import { runs } from '../lib/platform/testing/runs.ts'
-import { TxnRequest } from '../store/etcd-protocol/kv.ts'
+import { EtcdTxnRequest } from '../store/etcd-protocol/kv.ts'
 import { JsonBodyError, JsonValues } from '../store/server/http/json-values.ts'
 
 /** The slowest parser needs 200 ms on a busy machine, and a quadratic one several seconds. */
 const cpuMsMax = 1000
 const pod = { metadata: { finalizers: ['a'] }, spec: { containers: [{ name: 'a', env: [{ name: 'b' }] }] } }
 const patchPod = (patch: unknown, live: object = pod) =>
-  applyStrategicMergePatch(live, patch, definitionOf('io.k8s.api.core.v1.Pod'))
+  applyStrategicMergePatch(live, patch, schemaDefinitionOf('io.k8s.api.core.v1.Pod'))
 const pages = createZPages({
   component: 'a',
   features: resolveFeatures({ version: '1.36' }),
@@ -90,7 +90,7 @@ const parsers: Record<string, Row> = {
   'a quantity': ['10e3', canonicalQuantity],
   'a fractional quantity': ['-10.5Gi', canonicalQuantity],
   'a duration': ['10h1.5ms', parseDuration],
-  'a time': ['2025-01-01T00:00:00.10+01:00', parseTime],
+  'a time': ['2025-01-01T00:00:00.10+01:00', parseApiTime],
   'an IP block': ['fd00::10.0.0.1/64', parseIpBlock],
   'a cron schedule': ['0-59,*/10 * ? jan-feb *', parseCron, CronError],
   'a list of indexes': ['1,3-10', (text) => parseIndexRanges(text, 100)],
@@ -156,19 +156,21 @@ const parsers: Record<string, Row> = {
   'an image name': [`a-b.example:5000/c__d/e:1.0@${blob.digest}`, parseReference, ImageError],
   'an image manifest': [
     JSON.stringify({ schemaVersion: 2, config: blob, layers: [blob] }),
-    (text) => parseManifest(bytesOf(text)),
+    (text) => parseImageManifest(bytesOf(text)),
     ManifestError,
   ],
   "a registry's challenge": ['Bearer realm="a\\"b", scope=c, Basic', parseChallenges],
   "etcd's protobuf": [
-    TxnRequest.encode(TxnRequest.fromJson(JSON.parse(txn))),
-    (text) => TxnRequest.decode(bytesOf(text)),
+    EtcdTxnRequest.encode(EtcdTxnRequest.fromJson(JSON.parse(txn))),
+    (text) => EtcdTxnRequest.decode(bytesOf(text)),
     ProtoError,
   ],
   "etcd's JSON": [
     txn,
     (text) =>
-      new JsonValues().read(bytesOf(text)).map((json) => TxnRequest.encode(TxnRequest.fromJson(json))),
+      new JsonValues()
+        .read(bytesOf(text))
+        .map((json) => EtcdTxnRequest.encode(EtcdTxnRequest.fromJson(json))),
     JsonBodyError,
     ProtoError,
   ],

@@ -1,6 +1,6 @@
 /** Renders `docs/reference/cli.md` from the definitions of the commands. Each option is described once. */
 import type { Command } from 'commander'
-import { catalog } from '../cli/catalog.ts'
+import { subcommandCatalog } from '../cli/catalog.ts'
 import { commandOf } from '../cli/command-line.ts'
 
 /**
@@ -19,7 +19,7 @@ interface Parameter {
 
 export async function cliReference(): Promise<string> {
   const output = { isTty: false, columns: () => 110, write: () => {} }
-  const all = await Promise.all(catalog.map((entry) => commandOf(entry, output, () => {})))
+  const all = await Promise.all(subcommandCatalog.map((entry) => commandOf(entry, output, () => {})))
   const components = all.filter((command) => flagsOf(command).includes('--healthz-bind-address'))
   const commands = all.filter((command) => !components.includes(command))
   const parameters = commands.flatMap(formsOf).flatMap(parametersOf)

@@ -2,14 +2,14 @@
  * Renders `docs/reference/compatibility.md` from the API catalog, the controller catalog and test results.
  */
 import { readdirSync, readFileSync } from 'node:fs'
-import { catalog } from '../lib/api/catalog.ts'
+import { kindCatalog } from '../lib/api/catalog.ts'
 import { isOnByDefault, kubernetesVersions, latestVersion } from '../lib/api/features.ts'
 import { implementedGates, switchableGates } from '../lib/api/gates.ts'
 import type { Kind } from '../lib/api/kind.ts'
 import { subresourcesOf } from '../lib/api/meta/kind-definition.ts'
 import { controllerCatalog } from '../controllers/index.ts'
 import { readPublished, verdicts } from '../test/conformance/results.ts'
-import { access, admissionPlugins, type Feature } from './features.ts'
+import { access, admissionFeatures, type Feature } from './features.ts'
 import { table } from './markdown-table.ts'
 
 function conformanceSection(): string {
@@ -102,7 +102,7 @@ The built-in roles and the OpenAPI schemas are those of 1.36 in every release.
 Subresources are in parentheses, and \`kubectl api-resources -o wide\` adds each resource's scope and verbs. CRDs and APIServices add
 further resources.
 
-${table(['Group and version', 'Resources'], groupedRows(catalog.map(resourceEntry)))}
+${table(['Group and version', 'Resources'], groupedRows(kindCatalog.map(resourceEntry)))}
 
 ## Feature gates
 
@@ -117,7 +117,7 @@ stops the command.
 
 ## Admission
 
-${table(['State', 'Plugins'], groupedRows(admissionPlugins.map(featureEntry)))}
+${table(['State', 'Plugins'], groupedRows(admissionFeatures.map(featureEntry)))}
 
 ## Authentication, authorization and audit
 

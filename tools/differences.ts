@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs'
 import { gaps } from '../lib/api/gaps.ts'
 import { ignoredGates, missingGates } from '../lib/api/gates.ts'
-import { deliberate as ofControllers } from '../test/upstream/cluster/deliberate.ts'
-import { deliberate as ofKubelet } from '../test/upstream/node/deliberate.ts'
-import { deliberate as ofApiserver } from '../test/upstream/sequences/deliberate.ts'
+import { deliberateClusterDifferences as ofControllers } from '../test/upstream/cluster/deliberate.ts'
+import { deliberateNodeDifferences as ofKubelet } from '../test/upstream/node/deliberate.ts'
+import { deliberateSequenceDifferences as ofApiserver } from '../test/upstream/sequences/deliberate.ts'
 import { assert } from '../lib/platform/assert.ts'
 import { table } from './markdown-table.ts'
 

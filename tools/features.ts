@@ -8,7 +8,7 @@ export interface Feature {
 }
 
 /** kube-apiserver's default plugins in its order, with NodeRestriction, and then its optional ones. */
-export const admissionPlugins: readonly Feature[] = [
+export const admissionFeatures: readonly Feature[] = [
   { name: 'NamespaceLifecycle', test: ['apiserver/server.test.ts', 'a terminating namespace'] },
   { name: 'LimitRanger', test: ['apiserver/admission/limit-ranger.test.ts', 'pod constraints apply'] },
   { name: 'ServiceAccount', test: ['apiserver/server.test.ts', 'a pod gets its account'] },

@@ -13,7 +13,7 @@ import { renderFlowControl } from './api-schema/flow-control.ts'
 import { renderPersistedTypes, typeNamesIn } from './api-schema/persisted-types.ts'
 import { renderReleases } from './api-schema/releases.ts'
 import { renderRoles } from './api-schema/roles.ts'
-import { buildTable, removedFields, renderTable } from './api-schema/schema-table.ts'
+import { buildTable, removedFields, renderSchemaTable } from './api-schema/schema-table.ts'
 import { renderTypes } from './api-schema/types.ts'
 import { openApiDirectory, readUpstream } from './api-schema/upstream.ts'
 
@@ -39,7 +39,7 @@ function main(root: string | undefined): number {
     console.error(removed.join('\n'))
     return 1
   }
-  writeFileSync('lib/api/generated/schema.ts', header + renderTable(table))
+  writeFileSync('lib/api/generated/schema.ts', header + renderSchemaTable(table))
   writeFileSync('lib/api/types.ts', header + format(renderTypes(upstream.definitions)))
   writeFileSync('lib/api/generated/releases.ts', header + format(renderReleases(root)))
   writeFileSync('lib/api/generated/enums.ts', header + renderEnums(root, Object.keys(upstream.definitions)))

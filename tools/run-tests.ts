@@ -7,18 +7,18 @@ import { setMaxListeners } from 'node:events'
 import { availableParallelism } from 'node:os'
 import { messageOf } from '../lib/platform/assert.ts'
 import { batched } from './runner/batching.ts'
-import { runCommand } from './runner/command.ts'
+import { runProgram } from './runner/command.ts'
 import { stageFor } from './runner/imports.ts'
-import type { Job } from './runner/jobs.ts'
+import type { RunnerJob } from './runner/jobs.ts'
 import { resultsPath } from './runner/nightly-results.ts'
-import { type Plan, readPlan } from './runner/plan.ts'
+import { type RunnerPlan, readPlan } from './runner/plan.ts'
 import { runPool } from './runner/pool.ts'
 import { notesOf, withoutPasses } from './runner/tap-output.ts'
-import { failUnexpectedSkips, formatCounts, isEmptyRun, noTests, type Verdict } from './runner/verdict.ts'
+import { failUnexpectedSkips, formatCounts, isEmptyRun, noTests, type JobVerdict } from './runner/verdict.ts'
 import { watchTests } from './runner/watch.ts'
 
-interface Result extends Verdict {
-  readonly job: Job
+interface Result extends JobVerdict {
+  readonly job: RunnerJob
   readonly seconds: number
 }
 
@@ -26,15 +26,15 @@ const failureLinesMax = 200
 /** tap times out this long before the job is killed, so that it can report what it was waiting for. */
 const tapMarginSeconds = 20
 
-function logPathOf(job: Job): string {
+function logPathOf(job: RunnerJob): string {
   return `.tap/logs/${job.name}.log`
 }
 
 async function execute(
-  job: Job,
-  plan: Plan,
+  job: RunnerJob,
+  plan: RunnerPlan,
   signal: AbortSignal,
-): Promise<{ readonly verdict: Verdict; readonly output: string; readonly seconds: number }> {
+): Promise<{ readonly verdict: JobVerdict; readonly output: string; readonly seconds: number }> {
   const { wrapper = [], timeoutSeconds, skipReason } = job
   if (skipReason !== undefined)
     return { verdict: { ...noTests, skipped: [skipReason] }, output: '', seconds: 0 }
@@ -50,13 +50,18 @@ async function execute(
   }
   const logPath = logPathOf(job)
   const [program = '', ...args] = [...wrapper, process.execPath, ...job.args]
-  const outcome = await runCommand({ program, args, env, timeoutSeconds, logPath, signal })
+  const outcome = await runProgram({ program, args, env, timeoutSeconds, logPath, signal })
   const verdict = job.read?.(outcome.output) ?? noTests
   return { ...outcome, verdict: { ...verdict, failure: outcome.failure ?? verdict.failure } }
 }
 
 /** `progress` counts the job as finished. */
-async function runJob(job: Job, plan: Plan, signal: AbortSignal, progress: () => string): Promise<Result> {
+async function runJob(
+  job: RunnerJob,
+  plan: RunnerPlan,
+  signal: AbortSignal,
+  progress: () => string,
+): Promise<Result> {
   const { output, seconds, verdict: reported } = await execute(job, plan, signal)
   const verdict = plan.isStrict ? failUnexpectedSkips(reported) : reported
   const line = `${progress()} ${seconds.toFixed(1).padStart(6)} s  ${job.name}`
@@ -103,21 +108,21 @@ function abortOnInterrupt(): AbortSignal {
 }
 
 /** The modules are already built, because this is one of them. Returns false if the rest fails to build. */
-function buildFor(jobs: readonly Job[]): boolean {
+function buildFor(jobs: readonly RunnerJob[]): boolean {
   const stage = stageFor(jobs.map(({ name }) => name))
   if (stage === 'modules') return true
   return spawnSync(process.execPath, ['tools/setup.mjs', `--${stage}`], { stdio: 'inherit' }).status === 0
 }
 
 /** Source maps give a failure its TypeScript line, but slow down every stack trace. */
-function processesFor({ jobs, grep, results }: Plan): readonly Job[] {
+function processesFor({ jobs, grep, results }: RunnerPlan): readonly RunnerJob[] {
   if (jobs.length === 1 && jobs[0]?.step === 'unit')
     return jobs.map((job) => ({ ...job, args: ['--enable-source-maps', ...job.args] }))
   return grep === undefined && !results ? batched(jobs) : jobs
 }
 
 async function main(): Promise<number> {
-  let plan: Plan
+  let plan: RunnerPlan
   try {
     plan = readPlan(process.argv.slice(2), process.env)
   } catch (error) {

@@ -191,10 +191,10 @@ const entryPatterns: Readonly<Record<string, RegExp>> = {
   'apiserver/registry/hook-catalog.ts': /^export function (\w+)\([^)]*\): ResourceHook /gm,
   'apiserver/subresources/catalog.ts': /^export (?:async )?function (\w+)\([^)]*\): Promise<HttpResponse> /gm,
   'cli/catalog.ts': /^export const (\w+)(?:: Subcommand\b| = \w+Command\()/gm,
-  'controllers/catalog.ts': /^export const (\w+)(?:: Controller\b| = \w+Controller\b)/gm,
-  'harness/checkers/invariants/catalog.ts': /^export const (\w+): Invariant\b/gm,
+  'controllers/catalog.ts': /^export const (\w+)(?:: ControllerDefinition\b| = \w+Controller\b)/gm,
+  'harness/checkers/invariants/catalog.ts': /^export const (\w+): ControllerInvariant\b/gm,
   'harness/checkers/models/catalog.ts': /^export function (\w+)\([^)]*\): CatalogModel</gm,
-  'harness/workloads/catalog.ts': /^export const (\w+): Workload\b/gm,
+  'harness/workloads/catalog.ts': /^export const (\w+): SimWorkload\b/gm,
   'harness/sim/layers/catalog.ts': /^export const (\w+): Layer\b/gm,
   'scheduler/plugins/catalog.ts': /^export function (\w+)\([^)]*\): Plugin /gm,
 }

@@ -4,14 +4,14 @@ import type { ServiceSpec } from '../../lib/api/types.ts'
 import { answerQuestion } from './answer.ts'
 import { NameTable } from './names.ts'
 import { serviceNames } from './service-names.ts'
-import { serviceOf, sliceOf } from './testing/objects.ts'
+import { dnsTestService, dnsTestSlice } from './testing/objects.ts'
 
 const names = new NameTable()
 const put = (
   name: string,
   spec: Partial<ServiceSpec>,
-  ...endpoints: Parameters<typeof sliceOf>[1][number][]
-) => names.put(serviceNames(serviceOf(name, spec), [sliceOf(name, endpoints)]))
+  ...endpoints: Parameters<typeof dnsTestSlice>[1][number][]
+) => names.put(serviceNames(dnsTestService(name, spec), [dnsTestSlice(name, endpoints)]))
 
 put(
   'web',
@@ -34,7 +34,7 @@ put(
 put('empty', { clusterIP: 'None' })
 put('far', { type: 'ExternalName', externalName: 'Example.ORG.' })
 names.put(
-  serviceNames(serviceOf('six', { clusterIP: '10.96.0.6', clusterIPs: ['10.96.0.6', 'fd00::6'] }), []),
+  serviceNames(dnsTestService('six', { clusterIP: '10.96.0.6', clusterIPs: ['10.96.0.6', 'fd00::6'] }), []),
 )
 
 const zone = { domain: 'cluster.local', serverAddress: '10.96.0.10' }
@@ -127,8 +127,8 @@ void t.test('the schema version and the NS record can be queried', async (t) => 
 
 void t.test('the names of a deleted Service and of its empty namespace disappear', async (t) => {
   const table = new NameTable()
-  table.put(serviceNames(serviceOf('a', { clusterIP: '10.96.0.7' }, 'x'), []))
-  table.put(serviceNames(serviceOf('a', { clusterIP: '10.96.0.8' }, 'x'), []))
+  table.put(serviceNames(dnsTestService('a', { clusterIP: '10.96.0.7' }, 'x'), []))
+  table.put(serviceNames(dnsTestService('a', { clusterIP: '10.96.0.8' }, 'x'), []))
   t.same(table.namesOf('10.96.0.7'), [])
   t.equal(table.hasNamespace('x'), true)
   table.remove('x', 'a')

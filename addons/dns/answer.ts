@@ -15,7 +15,7 @@
  */
 import type { Answer, Question } from 'dns-packet'
 import { formatIpAddress, parseIpAddress } from '../../lib/api/meta/ip-address.ts'
-import type { EndpointNames, Names, PortName, ServiceNames } from './names.ts'
+import type { EndpointNames, DnsRecords, PortName, ServiceNames } from './names.ts'
 import { addressOfReverseName } from './reverse.ts'
 
 export interface Zone {
@@ -24,7 +24,7 @@ export interface Zone {
   readonly serverAddress: string
 }
 
-export interface Reply {
+export interface DnsReply {
   readonly code: 'NOERROR' | 'NXDOMAIN'
   readonly answers: readonly Answer[]
   readonly additionals: readonly Answer[]
@@ -37,11 +37,11 @@ export const ttlSeconds = 5
 const schemaVersion = '1.1.0'
 const schemaTtlSeconds = 28_800
 
-const empty: Reply = { code: 'NOERROR', answers: [], additionals: [] }
-const unknown: Reply = { ...empty, code: 'NXDOMAIN' }
+const empty: DnsReply = { code: 'NOERROR', answers: [], additionals: [] }
+const unknown: DnsReply = { ...empty, code: 'NXDOMAIN' }
 
 /** Undefined if the cluster is not authoritative for the name. */
-export function answerQuestion(zone: Zone, names: Names, question: Question): Reply | undefined {
+export function answerQuestion(zone: Zone, names: DnsRecords, question: Question): DnsReply | undefined {
   const name = question.name.toLowerCase().replace(/\.$/, '')
   if (name === zone.domain) return apex(zone, question)
   if (name.endsWith(`.${zone.domain}`)) {
@@ -86,7 +86,7 @@ export function authorityOf({ domain }: Zone): Answer {
  * Resolves `kubernetes.default` without the domain. Most resolvers apply the search list first, but the
  * widely used busybox nslookup does not for a name that contains a dot.
  */
-function shortService(names: Names, name: string): ServiceNames | undefined {
+function shortService(names: DnsRecords, name: string): ServiceNames | undefined {
   const [service = '', namespace, kind = 'svc', ...rest] = name.split('.')
   return namespace === undefined || kind !== 'svc' || rest.length > 0
     ? undefined
@@ -95,13 +95,13 @@ function shortService(names: Names, name: string): ServiceNames | undefined {
 
 interface ZoneQuery {
   readonly zone: Zone
-  readonly names: Names
+  readonly names: DnsRecords
   readonly question: Question
   /** The labels before the domain, from left to right. */
   readonly labels: readonly string[]
 }
 
-function apex(zone: Zone, { type }: Question): Reply {
+function apex(zone: Zone, { type }: Question): DnsReply {
   if (type === 'SOA') return found([authorityOf(zone)])
   if (type !== 'NS') return empty
   const server = `ns.dns.${zone.domain}`
@@ -111,7 +111,7 @@ function apex(zone: Zone, { type }: Question): Reply {
   }
 }
 
-function inZone(zoneQuery: ZoneQuery): Reply {
+function inZone(zoneQuery: ZoneQuery): DnsReply {
   const { zone, names, question, labels } = zoneQuery
   const kind = labels.at(-1)
   const namespace = labels.at(-2)
@@ -130,7 +130,7 @@ function inZone(zoneQuery: ZoneQuery): Reply {
   return namespace === undefined ? empty : withAddresses(question, [zone.serverAddress])
 }
 
-function ofService(zoneQuery: ZoneQuery, service: ServiceNames): Reply {
+function ofService(zoneQuery: ZoneQuery, service: ServiceNames): DnsReply {
   const { zone, question, labels } = zoneQuery
   const own = labels.slice(0, -3)
   if (service.externalName !== undefined) {
@@ -170,7 +170,7 @@ function ofPorts(
   question: Question,
   service: ServiceNames,
   isQueried: (port: PortName) => boolean,
-): Reply {
+): DnsReply {
   const own = `${service.name}.${service.namespace}.svc.${zone.domain}`
   const record = (target: string, { port }: PortName): Answer => ({
     type: 'SRV',
@@ -200,14 +200,14 @@ function ofPorts(
 /**
  * The address is taken from the name without checking that the pod exists, like CoreDNS's `pods insecure`.
  */
-function ofPod({ question, labels }: ZoneQuery): Reply {
+function ofPod({ question, labels }: ZoneQuery): DnsReply {
   const [text = ''] = labels
   const address = parseIpAddress(text.replaceAll('-', '.')) ?? parseIpAddress(text.replaceAll('-', ':'))
   return labels.length === 3 && address ? withAddresses(question, [formatIpAddress(address)]) : unknown
 }
 
 /** Keeps the addresses of the queried family. An empty result is NODATA. */
-export function withAddresses({ name, type }: Question, addresses: readonly string[]): Reply {
+export function withAddresses({ name, type }: Question, addresses: readonly string[]): DnsReply {
   return found(addressRecords(name, addresses).filter((record) => record.type === type))
 }
 
@@ -220,6 +220,6 @@ function addressRecords(name: string, addresses: readonly string[]): readonly An
   }))
 }
 
-function found(answers: readonly Answer[]): Reply {
+function found(answers: readonly Answer[]): DnsReply {
   return { ...empty, answers }
 }

@@ -12,8 +12,8 @@ import type { SimProcess } from '../../lib/platform/sim/index.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { type Dns, startDns } from './dns.ts'
 import { startRelay } from './relay.ts'
-import { serviceOf, sliceOf } from './testing/objects.ts'
-import { lookUp, type Question, startUpstream } from './testing/resolver.ts'
+import { dnsTestService, dnsTestSlice } from './testing/objects.ts'
+import { lookUp, type Question, startUpstreamResolver } from './testing/resolver.ts'
 
 const address: Address = { host: 'n1', port: 53 }
 const aliases = [
@@ -64,7 +64,7 @@ async function setup(seed: bigint, upstreams: readonly Address[] = []): Promise<
   const primary = start('p1', true)
   const query: Setup['query'] = (name, more = {}) =>
     world.settle(lookUp(pod.platform.network, { server: address, name, ...more }))
-  world.api.set(services, serviceOf('web', { clusterIP: '10.96.3.4' }))
+  world.api.set(services, dnsTestService('web', { clusterIP: '10.96.3.4' }))
   await world.until(() => primary.dns.isServing(), 'the primary')
   return { world, metrics, primary, query, start }
 }
@@ -73,8 +73,8 @@ void t.test('records follow the API, and a negative answer has an SOA record', a
   const { world, query } = await setup(1n)
   t.same((await query('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
   t.match(await query('db.default.svc.cluster.local'), { code: 'NXDOMAIN', authorities: ['SOA'] })
-  world.api.set(services, serviceOf('db', { clusterIP: 'None' }))
-  world.api.set(endpointSlices, sliceOf('db', [{ ip: '10.244.1.7' }]))
+  world.api.set(services, dnsTestService('db', { clusterIP: 'None' }))
+  world.api.set(endpointSlices, dnsTestSlice('db', [{ ip: '10.244.1.7' }]))
   await world.run(100)
   t.same((await query('db.default.svc.cluster.local')).records, ['A 10.244.1.7'])
   t.same((await query('db.default.svc.cluster.local', { transport: 'tcp' })).records, ['A 10.244.1.7'])
@@ -132,7 +132,7 @@ void t.test('external names are forwarded once, including negative answers', asy
   const outsideAddress = { host: 'outside', port: 53 }
   const { world, query, metrics } = await setup(5n, [{ host: 'silent', port: 53 }, outsideAddress])
   const { process } = world.client('outside')
-  const outside = await startUpstream(process.platform.network, outsideAddress, outsideRecords)
+  const outside = await startUpstreamResolver(process.platform.network, outsideAddress, outsideRecords)
   t.same((await query('example.org')).records, ['A 192.0.2.1'])
   t.same((await query('EXAMPLE.org')).records, ['A 192.0.2.1'])
   t.same(outside.queries, ['example.org'], 'the answer is cached')
@@ -156,7 +156,7 @@ void t.test('external names are forwarded once, including negative answers', asy
   const big = await query('big.example.org')
   t.equal(big.isTruncated, true)
   t.equal((await query('big.example.org', { transport: 'tcp' })).records.length, 60)
-  world.api.set(services, serviceOf('far', { type: 'ExternalName', externalName: 'example.org' }))
+  world.api.set(services, dnsTestService('far', { type: 'ExternalName', externalName: 'example.org' }))
   await world.run(100)
   t.same((await query('far.default.svc.cluster.local')).records, ['CNAME example.org', 'A 192.0.2.1'])
 })
@@ -178,7 +178,7 @@ void t.test('resolvers on the host’s loopback are reached through the relay', 
   const { process: host } = world.client('host')
   host.platform.files.makeDirectory('/etc')
   host.platform.files.write('/etc/resolv.conf', 'nameserver 127.0.0.11\n')
-  await startUpstream(host.platform.network, { host: '127.0.0.11', port: 53 }, outsideRecords)
+  await startUpstreamResolver(host.platform.network, { host: '127.0.0.11', port: 53 }, outsideRecords)
   const relay = startRelay(host.platform, { host: 'bridge', port: 53 })
   const { process: node } = world.client('n1')
   node.platform.files.makeDirectory('/etc')

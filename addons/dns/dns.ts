@@ -9,11 +9,11 @@ import type { Address } from '../../lib/platform/network.ts'
 import type { Component, Platform } from '../../lib/platform/platform.ts'
 import { uuid } from '../../lib/platform/random.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
-import type { HostAlias } from './host-aliases.ts'
+import type { DnsAlias } from './host-aliases.ts'
 import { createCacheMetrics, createQueryMetrics } from './metrics.ts'
 import { LastKnownNames, type WatchedNames, watchNames } from './name-sources.ts'
 import { NameServer } from './name-server.ts'
-import type { Names } from './names.ts'
+import type { DnsRecords } from './names.ts'
 import { FailoverListener } from './failover-listener.ts'
 import { followUpstreams } from './upstreams.ts'
 
@@ -25,7 +25,7 @@ export interface DnsConfig {
   readonly upstreams: readonly Address[] | undefined
   /** The address of `startRelay`, for hosts whose resolver is on the loopback. */
   readonly relay?: string | undefined
-  readonly aliases?: readonly HostAlias[] | undefined
+  readonly aliases?: readonly DnsAlias[] | undefined
   /** Needs permission to watch Nodes. */
   readonly servesNodeNames?: boolean | undefined
   /** Where the primary saves its records. */
@@ -54,7 +54,7 @@ export function startDns(platform: DnsPlatform, config: DnsConfig): Dns {
   const watched = config.informers && watchNames(config.informers, config.servesNodeNames ?? false)
   const written = config.stateFile === undefined ? undefined : new LastKnownNames(files, config.stateFile)
   const identity = uuid(platform.random)
-  const names = (): Names | undefined => (watched?.hasSynced() ? watched.table() : written?.read())
+  const names = (): DnsRecords | undefined => (watched?.hasSynced() ? watched.table() : written?.read())
   const server = new NameServer(platform, {
     onAnswered: createQueryMetrics(platform.metrics),
     cacheMetrics: createCacheMetrics(platform.metrics),

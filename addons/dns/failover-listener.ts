@@ -20,7 +20,7 @@ import {
 import type { Platform } from '../../lib/platform/platform.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { isReplyTo, queryFor, readReply, writeQuery } from './message.ts'
-import type { Transport } from './name-server.ts'
+import type { DnsTransport } from './name-server.ts'
 import { framed, readFrames } from './stream.ts'
 
 export interface FailoverListenerOptions {
@@ -31,7 +31,7 @@ export interface FailoverListenerOptions {
   readonly respond: (
     bytes: Uint8Array,
     from: Address,
-    transport: Transport,
+    transport: DnsTransport,
   ) => Promise<Uint8Array | undefined>
 }
 

@@ -13,7 +13,7 @@ import type { Platform } from '../../lib/platform/platform.ts'
 import { isReplyTo, isTruncated, type Query, questionKey, readdressed, writeQuery } from './message.ts'
 import type { CacheMetrics, CacheType } from './metrics.ts'
 import { framed, readFrames } from './stream.ts'
-import { withReducedTtls, lifetimeSeconds, viewOf } from './wire.ts'
+import { withReducedTtls, lifetimeSeconds, packetViewOf } from './wire.ts'
 
 export interface ForwarderOptions {
   /** The current servers, in order of preference. */
@@ -92,7 +92,7 @@ export class Forwarder {
   }
 
   #store(key: string, reply: Uint8Array): void {
-    if ((viewOf(reply).getUint16(2) & 15) === serverFailure) return
+    if ((packetViewOf(reply).getUint16(2) & 15) === serverFailure) return
     const lifetimeMs = Math.min(lifetimeMaxSeconds, lifetimeSeconds(reply)) * 1000
     if (lifetimeMs === 0 || this.#cached.has(key)) return
     const [oldest] = this.#cached.keys()
@@ -110,7 +110,7 @@ export class Forwarder {
           this.#timedOutMs.set(formatAddress(server), this.#platform.clock.monotonicMs())
           continue
         }
-        if ((viewOf(reply).getUint16(2) & 15) !== serverFailure) return reply
+        if ((packetViewOf(reply).getUint16(2) & 15) !== serverFailure) return reply
         failure = reply // another server may succeed
       }
       if (failure !== undefined) return failure
@@ -179,7 +179,7 @@ export class Forwarder {
 }
 
 function typeOf(reply: Uint8Array): CacheType {
-  const answerCount = viewOf(reply).getUint16(6)
+  const answerCount = packetViewOf(reply).getUint16(6)
   return answerCount > 0 ? 'success' : 'denial'
 }
 

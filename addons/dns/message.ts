@@ -1,6 +1,6 @@
 /** Parses and serializes DNS queries and responses. dns-packet encodes the records. Pure. */
 import { type Answer, decode, encode, type Question, type RecordType } from 'dns-packet'
-import { endOfName, endOfQuestion, truncatedTo, headerBytes, viewOf, WireError } from './wire.ts'
+import { endOfName, endOfQuestion, truncatedTo, headerBytes, packetViewOf, DnsFormatError } from './wire.ts'
 
 export type ReplyCode = 'NOERROR' | 'FORMERR' | 'SERVFAIL' | 'NXDOMAIN' | 'NOTIMP' | 'REFUSED'
 
@@ -38,7 +38,7 @@ export interface Query {
 /** Returns the query, an error code to respond with, or undefined if the message must be ignored. */
 export function readQuery(bytes: Uint8Array): Query | ReplyCode | undefined {
   if (bytes.length < headerBytes) return undefined
-  const view = viewOf(bytes)
+  const view = packetViewOf(bytes)
   const flags = view.getUint16(2)
   if ((flags & isResponse) !== 0) return undefined
   if (((flags >> 11) & 15) !== 0) return 'NOTIMP'
@@ -112,16 +112,16 @@ export function writeReply(query: Query, reply: ReplyRecords, sizeMax: number): 
 /** A header-only error response to a malformed query. */
 export function writeRefusal(bytes: Uint8Array, code: ReplyCode): Uint8Array {
   const reply = new Uint8Array(headerBytes)
-  const view = viewOf(reply)
-  view.setUint16(0, viewOf(bytes).getUint16(0))
-  view.setUint16(2, isResponse | (viewOf(bytes).getUint16(2) & 0x7900) | codeNumbers[code])
+  const view = packetViewOf(reply)
+  view.setUint16(0, packetViewOf(bytes).getUint16(0))
+  view.setUint16(2, isResponse | (packetViewOf(bytes).getUint16(2) & 0x7900) | codeNumbers[code])
   return reply
 }
 
 /** Adapts an upstream response to `query`, which has the same question. */
 export function readdressed(reply: Uint8Array, query: Query): Uint8Array {
   const copy = reply.slice()
-  viewOf(copy).setUint16(0, query.id)
+  packetViewOf(copy).setUint16(0, query.id)
   copy.set(query.questionBytes, headerBytes)
   return copy
 }
@@ -129,14 +129,14 @@ export function readdressed(reply: Uint8Array, query: Query): Uint8Array {
 /** Whether `reply` has this id and the question of `query`. */
 export function isReplyTo(reply: Uint8Array, query: Query, id: number): boolean {
   if (reply.length < headerBytes + query.questionBytes.length) return false
-  const view = viewOf(reply)
+  const view = packetViewOf(reply)
   if (view.getUint16(0) !== id || (view.getUint16(2) & isResponse) === 0) return false
   const echoed = reply.subarray(headerBytes, headerBytes + query.questionBytes.length)
   return textOf(echoed) === textOf(query.questionBytes)
 }
 
 export function isTruncated(reply: Uint8Array): boolean {
-  return (viewOf(reply).getUint16(2) & 0x0200) !== 0
+  return (packetViewOf(reply).getUint16(2) & 0x0200) !== 0
 }
 
 /** Parses an upstream response. @throws WireError */
@@ -145,10 +145,10 @@ export function readReply(reply: Uint8Array): {
   readonly answers: readonly Answer[]
 } {
   try {
-    const isNameError = (viewOf(reply).getUint16(2) & 15) === codeNumbers.NXDOMAIN
+    const isNameError = (packetViewOf(reply).getUint16(2) & 15) === codeNumbers.NXDOMAIN
     return { isNameError, answers: decode(bufferOf(reply)).answers ?? [] }
   } catch (error) {
-    throw new WireError(error instanceof Error ? error.message : String(error))
+    throw new DnsFormatError(error instanceof Error ? error.message : String(error))
   }
 }
 
@@ -188,7 +188,7 @@ function assemble(parts: {
   const opt = query.edns ? [optRecord(query.edns.isDnssecOk)] : []
   const pieces = [query.questionBytes, ...sections.flat(), ...opt]
   const message = new Uint8Array(pieces.reduce((size, piece) => size + piece.length, headerBytes))
-  const view = viewOf(message)
+  const view = packetViewOf(message)
   view.setUint16(0, parts.id)
   view.setUint16(2, parts.flags)
   view.setUint16(4, 1)
@@ -204,7 +204,7 @@ function assemble(parts: {
 
 function optRecord(isDnssecOk: boolean): Uint8Array {
   const record = new Uint8Array(11)
-  const view = viewOf(record)
+  const view = packetViewOf(record)
   view.setUint16(1, 41)
   view.setUint16(3, ednsSizeMax)
   view.setUint16(7, isDnssecOk ? dnssecOk : 0)

@@ -5,9 +5,9 @@
 import type { Answer, Question, RecordType } from 'dns-packet'
 import { withDeadline } from '../../lib/platform/clock.ts'
 import type { Address } from '../../lib/platform/network.ts'
-import { answerQuestion, authorityOf, type Reply, type Zone, withAddresses } from './answer.ts'
+import { answerQuestion, authorityOf, type DnsReply, type Zone, withAddresses } from './answer.ts'
 import { Forwarder, type ForwarderOptions, type ForwarderPlatform } from './forwarder.ts'
-import { answerAlias, type HostAlias } from './host-aliases.ts'
+import { answerAlias, type DnsAlias } from './host-aliases.ts'
 import {
   type Query,
   queryFor,
@@ -19,17 +19,17 @@ import {
   writeReply,
 } from './message.ts'
 import type { AnsweredQuery } from './metrics.ts'
-import type { Names } from './names.ts'
+import type { DnsRecords } from './names.ts'
 import { truncatedTo } from './wire.ts'
 
-export type Transport = 'udp' | 'tcp'
+export type DnsTransport = 'udp' | 'tcp'
 
 export interface NameServerOptions extends ForwarderOptions {
   /** Undefined for a server that only forwards. */
   readonly zone: Zone | undefined
-  readonly aliases?: readonly HostAlias[] | undefined
+  readonly aliases?: readonly DnsAlias[] | undefined
   /** Waits until records are available, and returns the latest. */
-  readonly names: (signal: AbortSignal) => Promise<Names>
+  readonly names: (signal: AbortSignal) => Promise<DnsRecords>
   /** The response to `id.server. CH TXT`, which identifies the serving process. */
   readonly identity: string
   readonly onAnswered?: (query: AnsweredQuery) => void
@@ -52,7 +52,7 @@ export class NameServer {
   }
 
   /** Undefined if the message must be ignored. */
-  async respond(bytes: Uint8Array, from: Address, transport: Transport): Promise<Uint8Array | undefined> {
+  async respond(bytes: Uint8Array, from: Address, transport: DnsTransport): Promise<Uint8Array | undefined> {
     const query = readQuery(bytes)
     if (query === undefined) return undefined
     if (typeof query === 'string') return writeRefusal(bytes, query)
@@ -89,7 +89,7 @@ export class NameServer {
     return (await this.#forwarder.forward(query)) ?? { code: 'SERVFAIL', isAuthoritative: false }
   }
 
-  #lookUp(zone: Zone, names: Names, question: Question): Reply | undefined {
+  #lookUp(zone: Zone, names: DnsRecords, question: Question): DnsReply | undefined {
     const reply = answerQuestion(zone, names, question) ?? answerAlias(this.#options.aliases ?? [], question)
     // The nodes' names are answered here, because no other DNS server knows those of a local cluster.
     const ofNode = names.nodes.get(question.name.toLowerCase().replace(/\.$/, ''))
@@ -104,7 +104,7 @@ export class NameServer {
     return { code: 'NOERROR', isAuthoritative: true, answers }
   }
 
-  async #names(): Promise<Names | undefined> {
+  async #names(): Promise<DnsRecords | undefined> {
     const { clock } = this.#platform
     try {
       return await withDeadline(
@@ -119,8 +119,8 @@ export class NameServer {
   /** Follows CNAMEs, shuffles the records, and adds the SOA record to negative answers. */
   async #complete(found: {
     readonly zone: Zone
-    readonly names: Names
-    readonly reply: Reply
+    readonly names: DnsRecords
+    readonly reply: DnsReply
     readonly type: RecordType
   }): Promise<ReplyRecords> {
     const { zone, names, reply, type } = found

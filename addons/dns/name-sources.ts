@@ -9,8 +9,8 @@ import { isArray, trusted } from '../../lib/api/meta/json.ts'
 import type { EndpointSlice, Node, Service } from '../../lib/api/persisted.ts'
 import { type Informers, objectKey, splitKey } from '../../lib/client/index.ts'
 import type { Files } from '../../lib/platform/files.ts'
-import { type Names, NameTable, type ServiceNames } from './names.ts'
-import { serviceNameLabel, serviceNames } from './service-names.ts'
+import { type DnsRecords, NameTable, type ServiceNames } from './names.ts'
+import { sliceServiceLabel, serviceNames } from './service-names.ts'
 
 export interface WatchedNames {
   hasSynced(): boolean
@@ -34,7 +34,7 @@ export function watchNames(informers: Informers, includesNodes: boolean): Watche
   const ofServices = informers.for(services).stale
   const ofSlices = informers.for(endpointSlices).stale
   const serviceOf = ({ metadata }: EndpointSlice) =>
-    objectKey(metadata.namespace, metadata.labels?.[serviceNameLabel] ?? '')
+    objectKey(metadata.namespace, metadata.labels?.[sliceServiceLabel] ?? '')
   ofSlices.addIndex(byService, (slice) => [serviceOf(slice)])
   const touchService = ({ metadata }: Service) => touch(objectKey(metadata.namespace, metadata.name))
   ofServices.onChange({ add: touchService, update: touchService, delete: touchService })
@@ -92,7 +92,7 @@ export class LastKnownNames {
   }
 
   /** Undefined if the file is missing or unreadable. */
-  read(): Names | undefined {
+  read(): DnsRecords | undefined {
     const stat = this.#files.stat(this.#path)
     const now = stat === undefined ? '' : `${stat.inode} ${stat.modifiedMs} ${stat.sizeBytes}`
     if (now === this.#seen) return this.#names

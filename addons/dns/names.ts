@@ -32,7 +32,7 @@ export interface ServiceNames {
 }
 
 /** Read access to the records. Names are in lower case. */
-export interface Names {
+export interface DnsRecords {
   service(namespace: string, name: string): ServiceNames | undefined
   /** Whether the namespace contains a Service. */
   hasNamespace(namespace: string): boolean
@@ -51,7 +51,7 @@ export function dashed(address: string): string {
   return address.replace(/[.:]/g, '-')
 }
 
-export class NameTable implements Names {
+export class NameTable implements DnsRecords {
   readonly nodes = new Map<string, readonly string[]>()
   readonly #services = new Map<string, ServiceNames>()
   readonly #sizeOf = new Map<string, number>()

@@ -7,7 +7,7 @@
 import type { EndpointSlice, Service } from '../../lib/api/persisted.ts'
 import { dashed, type EndpointNames, type PortName, type ServiceNames } from './names.ts'
 
-export const serviceNameLabel = 'kubernetes.io/service-name'
+export const sliceServiceLabel = 'kubernetes.io/service-name'
 
 export function serviceNames(service: Service, slices: readonly EndpointSlice[]): ServiceNames {
   const { metadata, spec } = service

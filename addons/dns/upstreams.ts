@@ -3,7 +3,7 @@ import type { Clock } from '../../lib/platform/clock.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import type { Address } from '../../lib/platform/network.ts'
-import { isLoopback, nameServersIn, resolverText } from '../../lib/platform/host/resolver-file.ts'
+import { isLoopbackAddress, nameServersIn, resolverText } from '../../lib/platform/host/resolver-file.ts'
 
 /** How often resolv.conf is read again. It changes when a laptop switches networks. */
 const rereadMs = 5_000
@@ -30,7 +30,7 @@ export function followUpstreams(
     readMs = nowMs
     const listed = nameServersIn(resolverText(platform.files, relay))
     known = listed
-      .filter((host) => !isLoopback(host) && host !== ownAddress)
+      .filter((host) => !isLoopbackAddress(host) && host !== ownAddress)
       .map((host) => ({ host, port: dnsPort }))
     if (known.length === 0 && !hasWarned) {
       hasWarned = true

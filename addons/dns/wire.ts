@@ -21,7 +21,7 @@ interface RecordOffset {
 }
 
 /** A malformed message. */
-export class WireError extends Error {
+export class DnsFormatError extends Error {
   readonly code = 'E_MALFORMED'
   constructor(found: string) {
     super(`malformed DNS message: ${found}`)
@@ -29,7 +29,7 @@ export class WireError extends Error {
   }
 }
 
-export function viewOf(bytes: Uint8Array): DataView {
+export function packetViewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
@@ -41,7 +41,7 @@ export function endOfName(bytes: Uint8Array, start: number): number {
   let at = start
   for (;;) {
     const length = bytes[at]
-    if (length === undefined) throw new WireError('truncated name')
+    if (length === undefined) throw new DnsFormatError('truncated name')
     if (length >= 0xc0) return at + 2
     at += 1 + length
     if (length === 0) return at
@@ -50,25 +50,25 @@ export function endOfName(bytes: Uint8Array, start: number): number {
 
 /** Returns the offset after the question. @throws WireError unless there is exactly one */
 export function endOfQuestion(bytes: Uint8Array): number {
-  if (bytes.length < headerBytes) throw new WireError(`truncated header of ${bytes.length} bytes`)
-  const count = viewOf(bytes).getUint16(4)
-  if (count !== 1) throw new WireError(`${count} questions`)
+  if (bytes.length < headerBytes) throw new DnsFormatError(`truncated header of ${bytes.length} bytes`)
+  const count = packetViewOf(bytes).getUint16(4)
+  if (count !== 1) throw new DnsFormatError(`${count} questions`)
   const end = endOfName(bytes, headerBytes) + 4
-  if (end > bytes.length) throw new WireError('truncated question')
+  if (end > bytes.length) throw new DnsFormatError('truncated question')
   return end
 }
 
 /** All records, in order. @throws WireError */
 function recordOffsets(bytes: Uint8Array): readonly RecordOffset[] {
-  const view = viewOf(bytes)
+  const view = packetViewOf(bytes)
   const offsets: RecordOffset[] = []
   let at = endOfQuestion(bytes)
   for (let section = 0; section < 3; section += 1) {
     for (let left = view.getUint16(6 + 2 * section); left > 0; left -= 1) {
       const fixed = endOfName(bytes, at)
-      if (fixed + 10 > bytes.length) throw new WireError('truncated record')
+      if (fixed + 10 > bytes.length) throw new DnsFormatError('truncated record')
       const end = fixed + 10 + view.getUint16(fixed + 8)
-      if (end > bytes.length) throw new WireError('truncated record')
+      if (end > bytes.length) throw new DnsFormatError('truncated record')
       offsets.push({ section, type: view.getUint16(fixed), start: at, end, ttlAt: fixed + 4 })
       at = end
     }
@@ -92,7 +92,7 @@ export function truncatedTo(bytes: Uint8Array, sizeMax: number): Uint8Array {
   const short = new Uint8Array(end + tail.length)
   short.set(bytes.subarray(0, end))
   short.set(tail, end)
-  const view = viewOf(short)
+  const view = packetViewOf(short)
   if (kept.length < answers.length) view.setUint8(2, view.getUint8(2) | truncatedBit)
   view.setUint16(6, kept.length)
   view.setUint16(8, 0)
@@ -102,7 +102,7 @@ export function truncatedTo(bytes: Uint8Array, sizeMax: number): Uint8Array {
 
 /** The lowest TTL of the answers, or the negative TTL of RFC 2308. */
 export function lifetimeSeconds(bytes: Uint8Array): number {
-  const view = viewOf(bytes)
+  const view = packetViewOf(bytes)
   const offsets = recordOffsets(bytes).filter(({ type }) => type !== optType)
   const answers = offsets.filter(({ section }) => section === 0)
   if (answers.length > 0) return Math.min(...answers.map(({ ttlAt }) => view.getUint32(ttlAt)))
@@ -114,7 +114,7 @@ export function lifetimeSeconds(bytes: Uint8Array): number {
 /** Returns a copy with each TTL reduced by `seconds`. */
 export function withReducedTtls(bytes: Uint8Array, seconds: number): Uint8Array {
   const copy = bytes.slice()
-  const view = viewOf(copy)
+  const view = packetViewOf(copy)
   for (const { type, ttlAt } of recordOffsets(copy))
     if (type !== optType) view.setUint32(ttlAt, Math.max(0, view.getUint32(ttlAt) - seconds))
   return copy

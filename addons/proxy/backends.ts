@@ -19,7 +19,7 @@ import { serviceTables } from './nft-script.ts'
 import { type NetworkConfig, nftTable } from './nftables.ts'
 import type { VirtualService } from './rules.ts'
 
-export interface Backend {
+export interface ProxyBackend {
   readonly name: 'nftables' | 'iptables' | 'ipvs'
   /** Checks that the kernel supports this backend, without changing anything. @throws ProcessError */
   probe(): Promise<void>
@@ -37,7 +37,7 @@ export interface Backend {
 /** The digest cache is cleared when it exceeds this size. */
 const digestsMax = 200_000
 
-function memoized(digest: Digest): Digest {
+function memoized(digest: TextHasher): TextHasher {
   const known = new Map<string, string>()
   return (text) => {
     const found = known.get(text)
@@ -50,7 +50,7 @@ function memoized(digest: Digest): Digest {
 }
 
 /** Hashes text to 16 base32 characters. */
-export type Digest = (text: string) => string
+export type TextHasher = (text: string) => string
 
 const probeTable = 'ip kube-proxy-probe'
 const nftProbe = [
@@ -67,7 +67,11 @@ const nftProbe = [
 ].join('\n')
 const ipv6Probe = 'add table ip6 kube-proxy-probe\ndelete table ip6 kube-proxy-probe\n'
 
-export function nftablesBackend(kernel: KernelRules, digest: Digest, family: IpFamily = 'IPv4'): Backend {
+export function nftablesBackend(
+  kernel: KernelRules,
+  digest: TextHasher,
+  family: IpFamily = 'IPv4',
+): ProxyBackend {
   const table = new KernelTable(kernel, serviceTables[family])
   const shortDigest = memoized((text) => digest(text).slice(0, 8))
   return {
@@ -91,7 +95,7 @@ const iptablesProbe = [
 ].join('\n')
 const ownRule = /^-A KUBE-.*/gm
 
-export function iptablesBackend(kernel: KernelRules, digest: Digest): Backend {
+export function iptablesBackend(kernel: KernelRules, digest: TextHasher): ProxyBackend {
   const knownDigest = memoized(digest)
   let text: string | undefined
   /** How `iptables-save` showed the rules after a full sync, unless they have been updated since. */
@@ -131,7 +135,7 @@ export function iptablesBackend(kernel: KernelRules, digest: Digest): Backend {
 }
 
 /** `nodeAddresses` returns the addresses on which node ports are served. */
-export function ipvsBackend(kernel: KernelRules, nodeAddresses: () => readonly string[]): Backend {
+export function ipvsBackend(kernel: KernelRules, nodeAddresses: () => readonly string[]): ProxyBackend {
   /**
    * What IPVS holds. 'unknown' makes the next `apply` read it from the kernel. Undefined, as after a failure,
    * makes the next `apply` clear it.

@@ -6,7 +6,7 @@ import type { IpFamily } from '../../lib/api/meta/ip-address.ts'
 import type { EndpointSlice, Node, Service } from '../../lib/api/persisted.ts'
 import type { LastKnown } from '../../lib/platform/host/last-known.ts'
 import type { Log } from '../../lib/platform/log.ts'
-import type { Backend } from './backends.ts'
+import type { ProxyBackend } from './backends.ts'
 import type { KernelRules } from './kernel-rules.ts'
 import { isRangeOf, type VirtualService, virtualServices } from './rules.ts'
 import { FlowCleaner } from './stale-flows.ts'
@@ -15,7 +15,7 @@ export interface FamilyOptions {
   readonly log: Log
   readonly family: IpFamily
   /** Undefined if the kernel or the mode does not support the family. */
-  readonly backend: Backend | undefined
+  readonly backend: ProxyBackend | undefined
   readonly kernel: KernelRules
   readonly lastKnown: LastKnown<WantedRules>
   /** Whether another sync will follow at once. */
@@ -58,7 +58,7 @@ export class FamilyRules {
   async apply(facts: SyncInput): Promise<void> {
     const { family, lastKnown } = this.#options
     const { nodeName, node, clusterCidr, ownAddresses } = facts
-    const zone = zoneOf(node)
+    const zone = zoneLabelOf(node)
     const wanted = {
       services: virtualServices(facts.services, facts.slices, { family, name: nodeName, zone, ownAddresses }),
       clusterCidr: clusterCidr.split(',').find((range) => isRangeOf(family, range)) ?? '',
@@ -112,7 +112,7 @@ export class FamilyRules {
   }
 }
 
-export function zoneOf(node: Node | undefined): string {
+export function zoneLabelOf(node: Node | undefined): string {
   return node?.metadata.labels?.['topology.kubernetes.io/zone'] ?? ''
 }
 

@@ -11,6 +11,6 @@ export {
   startProxy,
 } from './proxy.ts'
 export { type BalancedPort, type BalancerRules, createBalancerRules } from './balancer-rules.ts'
-export { protocolOf, type Target, type VirtualService, virtualServices } from './rules.ts'
+export { protocolOf, type ServiceTarget, type VirtualService, virtualServices } from './rules.ts'
 export { SyncLoop } from './sync-loop.ts'
 export { admitsHost, policyPodOf } from './policies.ts'

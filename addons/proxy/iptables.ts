@@ -12,7 +12,7 @@
  * Source: `pkg/proxy/iptables/proxier.go`.
  */
 import type { NetworkConfig } from './nftables.ts'
-import type { Target, VirtualService } from './rules.ts'
+import type { ServiceTarget, VirtualService } from './rules.ts'
 
 export interface IptablesInput {
   /** The input of `iptables-restore --noflush`. */
@@ -183,7 +183,7 @@ class InputBuilder {
   #choice(
     kind: 'SVC' | 'SVL' | 'CLU',
     service: VirtualService,
-    targets: readonly Target[],
+    targets: readonly ServiceTarget[],
   ): string | undefined {
     if (targets.length === 0) return undefined
     const chain = this.#declare(kind, service.id)
@@ -203,7 +203,7 @@ class InputBuilder {
     return chain
   }
 
-  #endpoint(service: VirtualService, { ip, port }: Target): string {
+  #endpoint(service: VirtualService, { ip, port }: ServiceTarget): string {
     const id = `${service.id}__${ip}/${port}`
     const known = `KUBE-SEP-${this.#digest(id)}`
     if (this.#serviceChains.has(known)) return known

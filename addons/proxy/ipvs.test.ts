@@ -4,15 +4,15 @@ import { ipvsBackend } from './backends.ts'
 import { ipvsFirewall, ipvsScripts, ipvsTable } from './ipvs.ts'
 import { createFakeKernelRules } from './kernel-rules.fixture.ts'
 import { virtualServices } from './rules.ts'
-import { serviceOf, sliceOf } from './testing/objects.ts'
+import { proxyTestService, proxyTestSlice } from './testing/objects.ts'
 
 const virtual = (services: readonly Service[], slices: readonly EndpointSlice[]) =>
   virtualServices(services, slices, { family: 'IPv4', name: 'n1', zone: '', ownAddresses: [] })
 const network = { family: 'IPv4', clusterCidr: '10.244.0.0/16', unfilteredBridgeCidr: undefined } as const
 
 void t.test('each address of a Service is a virtual server over its endpoints', async (t) => {
-  const service = serviceOf({ name: 'web', nodePort: 30080, spec: { sessionAffinity: 'ClientIP' } })
-  const table = ipvsTable(virtual([service], [sliceOf('web', [{ ip: '10.244.0.2' }])]), ['10.64.0.11'])
+  const service = proxyTestService({ name: 'web', nodePort: 30080, spec: { sessionAffinity: 'ClientIP' } })
+  const table = ipvsTable(virtual([service], [proxyTestSlice('web', [{ ip: '10.244.0.2' }])]), ['10.64.0.11'])
   t.same(ipvsScripts(undefined, table), {
     ip: ['link del kube-ipvs0', 'link add kube-ipvs0 type dummy', 'addr add 10.96.0.10/32 dev kube-ipvs0'],
     ipvsadm: [
@@ -26,12 +26,12 @@ void t.test('each address of a Service is a virtual server over its endpoints', 
 })
 
 void t.test('a change touches only what differs', async (t) => {
-  const web = serviceOf({ name: 'web' })
-  const other = serviceOf({ name: 'other', clusterIP: '10.96.0.11' })
+  const web = proxyTestService({ name: 'web' })
+  const other = proxyTestService({ name: 'other', clusterIP: '10.96.0.11' })
   const tableOf = (services: readonly Service[], ...ips: readonly string[]) =>
     ipvsTable(
       virtual(services, [
-        sliceOf(
+        proxyTestSlice(
           'web',
           ips.map((ip) => ({ ip })),
         ),
@@ -59,8 +59,8 @@ void t.test('external traffic is masqueraded unless its source address must be p
   }
   const status = { loadBalancer: { ingress: [{ ip: '10.64.128.1' }] } }
   const services = virtual(
-    [{ ...serviceOf({ name: 'web', spec }), status }],
-    [sliceOf('web', [{ ip: '10.244.0.2' }])],
+    [{ ...proxyTestService({ name: 'web', spec }), status }],
+    [proxyTestSlice('web', [{ ip: '10.244.0.2' }])],
   )
   t.same(
     ipvsFirewall(services, network, [])
@@ -79,7 +79,10 @@ void t.test('external traffic is masqueraded unless its source address must be p
 void t.test('everything is rewritten after a failure', async (t) => {
   const kernel = createFakeKernelRules()
   const backend = ipvsBackend(kernel, () => [])
-  const services = virtual([serviceOf({ name: 'web' })], [sliceOf('web', [{ ip: '10.244.0.2' }])])
+  const services = virtual(
+    [proxyTestService({ name: 'web' })],
+    [proxyTestSlice('web', [{ ip: '10.244.0.2' }])],
+  )
   await backend.apply(services, network)
   const { length } = kernel.ipvsLines
   await backend.apply(services, network)
@@ -96,8 +99,8 @@ void t.test('a node port preserves the client address only with the Local policy
     ['Local', 'RETURN'],
     ['Cluster', 'MASQUERADE'],
   ]) {
-    const service = serviceOf({ name: 'web', nodePort: 30080, spec: { externalTrafficPolicy } })
-    const rules = ipvsFirewall(virtual([service], [sliceOf('web', [{ ip: '10.244.0.2' }])]), network, [
+    const service = proxyTestService({ name: 'web', nodePort: 30080, spec: { externalTrafficPolicy } })
+    const rules = ipvsFirewall(virtual([service], [proxyTestSlice('web', [{ ip: '10.244.0.2' }])]), network, [
       '10.64.0.11',
     ])
     t.match(rules, `--vaddr 10.64.0.11/32 --vport 30080 --vproto tcp -j ${target}`)
@@ -121,7 +124,10 @@ void t.test("a new process changes its predecessor's virtual servers in place", 
     '-a -t 10.96.0.10:80 -r 10.244.0.3:8080 -m -w 1',
   ]
   const kernel = { ...createFakeKernelRules(), listIpvs: async () => listing.join('\n') }
-  const services = virtual([serviceOf({ name: 'web' })], [sliceOf('web', [{ ip: '10.244.0.2' }])])
+  const services = virtual(
+    [proxyTestService({ name: 'web' })],
+    [proxyTestSlice('web', [{ ip: '10.244.0.2' }])],
+  )
   await ipvsBackend(kernel, () => []).apply(services, network)
   t.same(kernel.ipvsLines, ['-d -t 10.96.0.10:80 -r 10.244.0.3:8080'])
 })

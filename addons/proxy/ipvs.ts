@@ -8,7 +8,7 @@
  * Source: `pkg/proxy/ipvs/README.md`, ipvsadm(8).
  */
 import type { NetworkConfig } from './nftables.ts'
-import type { Target, VirtualService } from './rules.ts'
+import type { ServiceTarget, VirtualService } from './rules.ts'
 
 export const ipvsDevice = 'kube-ipvs0'
 
@@ -30,7 +30,7 @@ export function ipvsTable(services: readonly VirtualService[], nodeAddresses: re
   const addresses = new Set<string>()
   const servers = new Map<string, VirtualServer>()
   for (const service of services) {
-    const serve = (address: string, port: number, targets: readonly Target[]) => {
+    const serve = (address: string, port: number, targets: readonly ServiceTarget[]) => {
       if (targets.length > 0)
         servers.set(`${protocolFlag(service)} ${address}:${port}`, serverOf(service, targets))
     }
@@ -141,7 +141,7 @@ function serverChanges(
   return lines
 }
 
-function serverOf({ affinitySeconds }: VirtualService, targets: readonly Target[]): VirtualServer {
+function serverOf({ affinitySeconds }: VirtualService, targets: readonly ServiceTarget[]): VirtualServer {
   return {
     options: affinitySeconds === undefined ? '-s rr' : `-s rr -p ${affinitySeconds}`,
     targets: targets.map(({ ip, port }) => `${ip}:${port}`).toSorted(),

@@ -1,11 +1,11 @@
 /** The commands with which the proxy programs the kernel. `node-kernel-rules.ts` runs them. */
 import type { IpFamily } from '../../lib/api/meta/ip-address.ts'
-import type { Target } from './rules.ts'
+import type { ServiceTarget } from './rules.ts'
 
 /** The conntrack entries with one destination before and one after translation. */
 export interface UdpFlow {
-  readonly original: Target
-  readonly actual: Target
+  readonly original: ServiceTarget
+  readonly actual: ServiceTarget
 }
 
 /** Without `original`, it matches every flow that was translated to `actual`. */

@@ -22,10 +22,10 @@ import {
 } from '../../lib/component/component-flags.ts'
 import { startDnsWith } from '../dns/main.ts'
 import { addDnsFlags, type DnsFlags, dnsPort } from '../dns/startup/flags.ts'
-import { addFeatureFlags, type FeatureFlags, featuresOf } from '../../lib/component/feature-flags.ts'
+import { addFeatureFlags, type FeatureFlags, featuresOfFlags } from '../../lib/component/feature-flags.ts'
 import { type RunningComponent, runComponent } from '../../lib/component/run-component.ts'
 import { type ComponentPlatform, parseFlags } from '../../lib/component/entry-point.ts'
-import type { Problem } from '../../lib/component/problem.ts'
+import type { ReportedProblem } from '../../lib/component/problem.ts'
 
 interface ProxyFlags extends ComponentFlags, FeatureFlags, ApiAccessFlags, DnsFlags {
   readonly config?: string
@@ -47,7 +47,12 @@ export async function run(platform: ComponentPlatform, argv: readonly string[]):
     throw new CliError({ code: 'E_USAGE', message, fixes: [{ command: 'skedia proxy --help' }] })
   }
   const flags = { ...given, hostnameOverride: given.hostnameOverride || readHostname() }
-  const source = { component: 'kube-proxy', features: featuresOf(flags), args: argv, clock: platform.clock }
+  const source = {
+    component: 'kube-proxy',
+    features: featuresOfFlags(flags),
+    args: argv,
+    clock: platform.clock,
+  }
   const zPages = createZPages({ ...source, paths: ['/metrics', '/proxyMode'] })
   const mode = { status: 200, headers: { 'content-type': 'text/plain' }, body: flags.proxyMode }
   return runComponent(platform, {
@@ -118,7 +123,7 @@ async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComp
   const kernel = createKernelRules(platform.processes, { files: platform.files })
   const running = await startProxy(platform, {
     nodeName: flags.hostnameOverride,
-    features: featuresOf(flags),
+    features: featuresOfFlags(flags),
     informers,
     mode: flags.proxyMode,
     clusterCidr: flags.clusterCidr ?? '',
@@ -172,7 +177,7 @@ function nameOf(flags: ProxyFlags): string {
 }
 
 /** The proxy stays ready, because Services also work on a kernel that cannot enforce policies. */
-function policyProblems(name: string, failure: string | undefined): readonly Problem[] {
+function policyProblems(name: string, failure: string | undefined): readonly ReportedProblem[] {
   if (failure === undefined) return []
   const message = `${name} cannot write the rules for NetworkPolicies (${failure})`
   const fixes = [{ command: `skedia logs ${name}`, why: 'see what it has tried' }]

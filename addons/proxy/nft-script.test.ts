@@ -4,7 +4,7 @@ import { runs } from '../../lib/platform/testing/runs.ts'
 import { halvesOf, nftScripts } from './nft-script.ts'
 import { type NftTable, nftTable } from './nftables.ts'
 import { virtualServices } from './rules.ts'
-import { serviceOf, sliceOf } from './testing/objects.ts'
+import { proxyTestService, proxyTestSlice } from './testing/objects.ts'
 
 const network = { family: 'IPv4', clusterCidr: '10.244.0.0/16', unfilteredBridgeCidr: undefined } as const
 const digest = (text: string) => String(text.length).padStart(8, '0')
@@ -84,7 +84,7 @@ function tableOf(services: typeof shape extends fc.Arbitrary<infer T> ? T : neve
   return nftTable(
     virtualServices(
       list.map(({ name, nodePort, isLocal, hasAffinity }) =>
-        serviceOf({
+        proxyTestService({
           name,
           clusterIP: `10.96.0.${name.charCodeAt(0)}`,
           ...(nodePort === undefined ? {} : { nodePort }),
@@ -95,7 +95,7 @@ function tableOf(services: typeof shape extends fc.Arbitrary<infer T> ? T : neve
         }),
       ),
       list.map(({ name, endpoints }) =>
-        sliceOf(
+        proxyTestSlice(
           name,
           endpoints.map((last) => ({ ip: `10.244.0.${last}`, nodeName: last % 2 ? 'n1' : 'n2' })),
         ),

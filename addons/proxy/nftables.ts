@@ -15,7 +15,7 @@
  * Source: `pkg/proxy/nftables` (README and proxier.go), KEP-3866.
  */
 import type { IpFamily } from '../../lib/api/meta/ip-address.ts'
-import type { Target, VirtualService } from './rules.ts'
+import type { ServiceTarget, VirtualService } from './rules.ts'
 
 export interface NftChain {
   /** Set for a base chain: `type nat hook prerouting priority dstnat`. */
@@ -168,7 +168,7 @@ class TableBuilder {
   #serviceChain(
     kind: 'service' | 'cluster' | 'local',
     service: VirtualService,
-    targets: readonly Target[],
+    targets: readonly ServiceTarget[],
   ): string | undefined {
     if (targets.length === 0) return undefined
     const name = this.#name(kind, service.id)
@@ -192,7 +192,7 @@ class TableBuilder {
 
   #endpoint(
     service: VirtualService,
-    { ip, port }: Target,
+    { ip, port }: ServiceTarget,
   ): { readonly chain: string; readonly affinity: string } {
     // Chain names cannot contain colons.
     const id = `${service.id}__${ip.replaceAll(':', '.')}/${port}`

@@ -12,7 +12,7 @@ import type { NetworkPolicy, Pod } from '../../lib/api/persisted.ts'
 import type { LabelSelector, NetworkPolicyPeer, NetworkPolicyPort } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 
-export type Direction = 'ingress' | 'egress'
+export type PolicyDirection = 'ingress' | 'egress'
 
 /** The fields of a pod that policies use. */
 export interface PolicyPod {
@@ -43,7 +43,7 @@ export interface PolicyInput {
  */
 const usualApiPort = 6443
 
-export interface Block {
+export interface PolicyIpBlock {
   readonly cidr: string
   readonly except: readonly string[]
 }
@@ -51,10 +51,10 @@ export interface Block {
 /** The sources or destinations of a rule. */
 export interface Peers {
   readonly addresses: readonly string[]
-  readonly blocks: readonly Block[]
+  readonly blocks: readonly PolicyIpBlock[]
 }
 
-export interface PortRange {
+export interface PolicyPortRange {
   readonly protocol: string
   readonly first: number
   /** Inclusive. */
@@ -62,7 +62,7 @@ export interface PortRange {
 }
 
 /** A named port, resolved for one address. */
-export interface NamedPort {
+export interface ResolvedPort {
   readonly address: string
   readonly protocol: string
   readonly port: number
@@ -73,14 +73,16 @@ export interface AllowRule {
   /** Undefined matches all peers. */
   readonly peers: Peers | undefined
   /** Undefined matches all ports. */
-  readonly ports: { readonly ranges: readonly PortRange[]; readonly named: readonly NamedPort[] } | undefined
+  readonly ports:
+    | { readonly ranges: readonly PolicyPortRange[]; readonly named: readonly ResolvedPort[] }
+    | undefined
 }
 
 /** One direction of one policy. */
 export interface ResolvedPolicy {
   /** `namespace/name` */
   readonly policy: string
-  readonly direction: Direction
+  readonly direction: PolicyDirection
   /** The addresses of the selected local pods. */
   readonly pods: readonly string[]
   readonly allowRules: readonly AllowRule[]
@@ -104,7 +106,7 @@ export function admitsHost(
 ): boolean {
   const facts = { policies, pods: [pod], namespaces: new Map(), nodeName: pod.nodeName }
   const selected = policies.map((policy) => resolvePolicy(facts, policy, 'ingress')).filter(isDefined)
-  const isNamed = (named: NamedPort): boolean => named.protocol === protocol && named.port === port
+  const isNamed = (named: ResolvedPort): boolean => named.protocol === protocol && named.port === port
   const admits = (rule: AllowRule) =>
     allowsHost(rule, [host]) && (allowsPort(rule, protocol, port) || rule.ports?.named.some(isNamed))
   return selected.length === 0 || selected.some(({ allowRules }) => allowRules.some(admits))
@@ -133,7 +135,7 @@ export function policyPodOf({ metadata, spec, status }: Pod): PolicyPod | undefi
 function resolvePolicy(
   facts: PolicyInput,
   policy: NetworkPolicy,
-  direction: Direction,
+  direction: PolicyDirection,
 ): ResolvedPolicy | undefined {
   const { metadata, spec } = policy
   const type = direction === 'ingress' ? 'Ingress' : 'Egress'
@@ -161,7 +163,7 @@ function allowRuleOf(rule: {
   readonly facts: PolicyInput
   readonly namespace: string
   readonly selected: readonly PolicyPod[]
-  readonly direction: Direction
+  readonly direction: PolicyDirection
   readonly peers: readonly NetworkPolicyPeer[] | undefined
   readonly ports: readonly NetworkPolicyPort[] | undefined
 }): AllowRule {
@@ -251,7 +253,7 @@ function selecting(labelSelector: LabelSelector): (labels: Readonly<Record<strin
   return (labels) => selector !== undefined && matchesLabels(selector, labels)
 }
 
-function rangeOf({ protocol = 'TCP', port, endPort }: NetworkPolicyPort): readonly PortRange[] {
+function rangeOf({ protocol = 'TCP', port, endPort }: NetworkPolicyPort): readonly PolicyPortRange[] {
   if (port === undefined) return [{ protocol, first: 0, last: 65_535 }]
   return typeof port === 'number' ? [{ protocol, first: port, last: endPort ?? port }] : []
 }
@@ -259,7 +261,7 @@ function rangeOf({ protocol = 'TCP', port, endPort }: NetworkPolicyPort): readon
 function namedPorts(
   { protocol = 'TCP', port }: NetworkPolicyPort,
   destinations: readonly PolicyPod[],
-): readonly NamedPort[] {
+): readonly ResolvedPort[] {
   if (typeof port !== 'string') return []
   return destinations.flatMap((pod) =>
     pod.ports

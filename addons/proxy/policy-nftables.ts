@@ -14,7 +14,7 @@
  */
 import { parseIpAddress, parseIpBlock, type IpFamily } from '../../lib/api/meta/ip-address.ts'
 import type { NftChain, NftSet, NftTable } from './nftables.ts'
-import type { Direction, ResolvedPolicy, AllowRule, PortRange } from './policies.ts'
+import type { PolicyDirection, ResolvedPolicy, AllowRule, PolicyPortRange } from './policies.ts'
 
 export interface PolicyNetwork {
   readonly family: IpFamily
@@ -25,7 +25,7 @@ export interface PolicyNetwork {
 }
 
 const neighbourTypes = 'nd-router-solicit, nd-router-advert, nd-neighbor-solicit, nd-neighbor-advert'
-const priorities: Readonly<Record<Direction, number>> = { egress: -10, ingress: -9 }
+const priorities: Readonly<Record<PolicyDirection, number>> = { egress: -10, ingress: -9 }
 const nameLengthMax = 110
 
 /** `digest` shortens long names deterministically. */
@@ -72,7 +72,7 @@ class PolicyTableBuilder {
     return { chains: this.#chains, sets: this.#sets, maps }
   }
 
-  #addBase(direction: Direction, hook: 'forward' | 'input', rules: readonly string[]): void {
+  #addBase(direction: PolicyDirection, hook: 'forward' | 'input', rules: readonly string[]): void {
     this.#chains.set(`${direction}-${hook}`, {
       hook: `type filter hook ${hook} priority ${priorities[direction]}`,
       rules: [
@@ -93,7 +93,10 @@ class PolicyTableBuilder {
   }
 
   /** Maps each isolated pod to the chain of its policies. Pods with the same policies share a chain. */
-  #verdicts(direction: Direction, resolvedPolicies: readonly ResolvedPolicy[]): ReadonlyMap<string, string> {
+  #verdicts(
+    direction: PolicyDirection,
+    resolvedPolicies: readonly ResolvedPolicy[],
+  ): ReadonlyMap<string, string> {
     const policiesOf = new Map<string, string[]>()
     for (const resolvedPolicy of resolvedPolicies) {
       if (resolvedPolicy.direction !== direction) continue
@@ -119,7 +122,7 @@ class PolicyTableBuilder {
     return name
   }
 
-  #acceptRules(name: string, direction: Direction, { peers, ports }: AllowRule): readonly string[] {
+  #acceptRules(name: string, direction: PolicyDirection, { peers, ports }: AllowRule): readonly string[] {
     const side = direction === 'ingress' ? 'saddr' : 'daddr'
     const from = peers === undefined ? [''] : this.#peerMatches(`${name}/peers`, side, peers)
     const to = ports === undefined ? [''] : this.#portMatches(`${name}/ports`, ports)
@@ -170,8 +173,8 @@ class PolicyTableBuilder {
 }
 
 /** Merges overlapping and adjacent ranges, because nft rejects overlaps. */
-function mergedRanges(ranges: readonly PortRange[]): readonly PortRange[] {
-  const merged: PortRange[] = []
+function mergedRanges(ranges: readonly PolicyPortRange[]): readonly PolicyPortRange[] {
+  const merged: PolicyPortRange[] = []
   for (const range of ranges.toSorted((a, b) => a.first - b.first)) {
     const before = merged.at(-1)
     if (before === undefined || range.first > before.last + 1) merged.push(range)

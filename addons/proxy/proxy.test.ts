@@ -7,7 +7,7 @@ import { createInformers, type Informers } from '../../lib/client/index.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { createFakeKernelRules, type FakeKernelRules } from './kernel-rules.fixture.ts'
 import { type Proxy, type ProxyConfig, startProxy } from './proxy.ts'
-import { serviceOf, sliceOf } from './testing/objects.ts'
+import { proxyTestService, proxyTestSlice } from './testing/objects.ts'
 import { deferred } from '../../lib/platform/async/deferred.ts'
 
 interface Setup {
@@ -59,8 +59,8 @@ void t.test(
   async (t) => {
     const { world, kernel, proxy } = await setup(1n)
     await world.until(() => proxy.health().isHealthy, 'the first sync')
-    world.api.set(services, serviceOf({ name: 'web', nodePort: 30080 }))
-    world.api.set(endpointSlices, sliceOf('web', [{ ip: '10.244.1.5' }]))
+    world.api.set(services, proxyTestService({ name: 'web', nodePort: 30080 }))
+    world.api.set(endpointSlices, proxyTestSlice('web', [{ ip: '10.244.1.5' }]))
     await world.until(() => kernel.nftScripts.join().includes('dnat to 10.244.1.5:8080'), 'the endpoint', 500)
     world.api.remove(services, 'default', 'web')
     await world.until(() => /delete chain ip kube-proxy service-/.test(lastScript(kernel)), 'the end', 500)
@@ -75,17 +75,17 @@ void t.test(
 void t.test('the endpoints of an annotated Service lag, and those of other Services do not', async (t) => {
   const { world, kernel, proxy } = await setup(1n)
   await world.until(() => proxy.health().isHealthy, 'the first sync')
-  const slow = serviceOf({ name: 'slow' })
+  const slow = proxyTestService({ name: 'slow' })
   const annotations = { 'skedia.dev/endpoint-lag': '2s' }
   world.api.set(services, { ...slow, metadata: { ...slow.metadata, annotations } })
-  world.api.set(services, serviceOf({ name: 'fast', clusterIP: '10.96.0.11' }))
+  world.api.set(services, proxyTestService({ name: 'fast', clusterIP: '10.96.0.11' }))
   const has = (text: string) => kernel.nftScripts.join().includes(text)
   await world.until(() => has('10.96.0.11'), 'the Services')
-  world.api.set(endpointSlices, sliceOf('slow', [{ ip: '10.244.1.5' }]))
-  world.api.set(endpointSlices, sliceOf('fast', [{ ip: '10.244.1.6' }]))
+  world.api.set(endpointSlices, proxyTestSlice('slow', [{ ip: '10.244.1.5' }]))
+  world.api.set(endpointSlices, proxyTestSlice('fast', [{ ip: '10.244.1.6' }]))
   await world.until(() => has('10.244.1.6'), 'the fast endpoint', 500)
   await world.run(1000)
-  world.api.set(endpointSlices, sliceOf('slow', [{ ip: '10.244.1.7' }]))
+  world.api.set(endpointSlices, proxyTestSlice('slow', [{ ip: '10.244.1.7' }]))
   t.notOk(has('10.244.1.5'))
   await world.until(() => has('10.244.1.5'), 'the first change', 1200)
   t.notOk(has('10.244.1.7'), 'each change has its own delay')
@@ -97,7 +97,7 @@ void t.test('a burst of changes is applied in one sync', async (t) => {
   await world.until(() => proxy.health().isHealthy, 'the first sync')
   const before = kernel.nftScripts.length
   for (let index = 1; index <= 50; index += 1) {
-    world.api.set(services, serviceOf({ name: `s${index}`, clusterIP: `10.96.1.${index}` }))
+    world.api.set(services, proxyTestService({ name: `s${index}`, clusterIP: `10.96.1.${index}` }))
   }
   await world.until(() => kernel.nftScripts.join().includes('10.96.1.50'), 'all of them')
   t.ok(kernel.nftScripts.length - before <= 3)
@@ -107,7 +107,7 @@ void t.test('a failed sync is retried as a full sync', async (t) => {
   const { world, kernel, proxy } = await setup(3n)
   await world.until(() => proxy.health().isHealthy, 'the first sync')
   kernel.failure = new Error('nft: out of memory')
-  world.api.set(services, serviceOf({ name: 'web' }))
+  world.api.set(services, proxyTestService({ name: 'web' }))
   await world.run(61_000)
   t.equal(proxy.health().isHealthy, false)
   kernel.failure = undefined
@@ -123,8 +123,8 @@ void t.test('without nftables the proxy falls back to iptables and logs it', asy
   const { world, proxy } = await setup(4n, {}, kernel)
   t.equal(proxy.mode, 'iptables')
   t.match(world.logLines.join('\n'), /nftables does not work on this kernel: using iptables/)
-  world.api.set(services, serviceOf({ name: 'web' }))
-  world.api.set(endpointSlices, sliceOf('web', [{ ip: '10.244.1.5' }]))
+  world.api.set(services, proxyTestService({ name: 'web' }))
+  world.api.set(endpointSlices, proxyTestSlice('web', [{ ip: '10.244.1.5' }]))
   await world.until(
     () => kernel.iptablesInputs.join().includes('--to-destination 10.244.1.5:8080'),
     'the endpoint',
@@ -159,13 +159,16 @@ void t.test('a UDP flow stays for as long as its endpoint serves', async (t) => 
       .filter(([, flow]) => kernel.flows.has(flow))
       .map(([name]) => name)
   }
-  const setEndpoints = (...others: Parameters<typeof sliceOf>[1]) =>
+  const setEndpoints = (...others: Parameters<typeof proxyTestSlice>[1]) =>
     world.api.set(
       endpointSlices,
-      sliceOf('dns', [{ ip: '10.244.1.5' }, ...others], { protocol: 'UDP', port: 53 }),
+      proxyTestSlice('dns', [{ ip: '10.244.1.5' }, ...others], { protocol: 'UDP', port: 53 }),
     )
   setEndpoints({ ip: '10.244.1.6', ready: false, serving: true, terminating: true })
-  world.api.set(services, serviceOf({ name: 'dns', protocol: 'UDP', port: 53, nodePort: nodePort.port }))
+  world.api.set(
+    services,
+    proxyTestService({ name: 'dns', protocol: 'UDP', port: 53, nodePort: nodePort.port }),
+  )
   t.same(await left(), ['first', 'second', 'unrelated'])
   setEndpoints()
   t.same(await left(), ['first', 'unrelated'])
@@ -177,10 +180,10 @@ void t.test('conntrack is scanned only if flows can be stale, and after the chan
   const { world, kernel } = await setup(13n)
   const setEndpoints = (...numbers: number[]) => {
     const endpoints = numbers.map((number) => ({ ip: `10.244.1.${number}` }))
-    world.api.set(endpointSlices, sliceOf('dns', endpoints, { protocol: 'UDP', port: 53 }))
+    world.api.set(endpointSlices, proxyTestSlice('dns', endpoints, { protocol: 'UDP', port: 53 }))
     return world.run(500)
   }
-  world.api.set(services, serviceOf({ name: 'dns', protocol: 'UDP', port: 53 }))
+  world.api.set(services, proxyTestService({ name: 'dns', protocol: 'UDP', port: 53 }))
   await setEndpoints(5)
   const scans = t.capture(kernel, 'listFlows', async () => [])
   await setEndpoints(5, 6, 7)
@@ -198,14 +201,14 @@ void t.test('IPv6 rules do not wait for the IPv4 conntrack entries', async (t) =
   const { world, kernel } = await setup(14n)
   Object.assign(kernel, { listFlows: () => deferred<never>().promise })
   const spec = { clusterIPs: ['10.96.0.10', 'fd00:96::10'] }
-  world.api.set(services, serviceOf({ name: 'dns', protocol: 'UDP', spec }))
+  world.api.set(services, proxyTestService({ name: 'dns', protocol: 'UDP', spec }))
   await world.run(500)
   t.match(kernel.nftScripts.join(), 'fd00:96::10')
 })
 
 void t.test('a reported flush is repaired without waiting for the period', async (t) => {
   const { world, kernel, proxy } = await setup(21n)
-  world.api.set(services, serviceOf({ name: 'web' }))
+  world.api.set(services, proxyTestService({ name: 'web' }))
   await world.run(5_000)
   const before = kernel.nftScripts.length
   proxy.verifyNow()
@@ -216,7 +219,7 @@ void t.test('a reported flush is repaired without waiting for the period', async
 void t.test('changes do not postpone the verification of the rules', async (t) => {
   const { world, kernel } = await setup(11n)
   for (let index = 1; index <= 13; index += 1) {
-    world.api.set(services, serviceOf({ name: `s${index}`, clusterIP: `10.96.1.${index}` }))
+    world.api.set(services, proxyTestService({ name: `s${index}`, clusterIP: `10.96.1.${index}` }))
     await world.run(5_000)
   }
   // The fake kernel never has the table.
@@ -227,8 +230,8 @@ void t.test(
   'a proxy that cannot reach the API restores the rules and sysctls of its predecessor',
   async (t) => {
     const { world, kernel, proxy, restart } = await setup(12n, { statePrefix: '/p1' })
-    world.api.set(services, serviceOf({ name: 'web' }))
-    world.api.set(endpointSlices, sliceOf('web', [{ ip: '10.244.1.5' }]))
+    world.api.set(services, proxyTestService({ name: 'web' }))
+    world.api.set(endpointSlices, proxyTestSlice('web', [{ ip: '10.244.1.5' }]))
     await world.run(1_000)
     await world.settle(proxy.close())
     const before = kernel.nftScripts.length
@@ -251,7 +254,7 @@ void t.test('both probes fail once a change has waited for a minute, also while 
   await world.until(() => proxy.health().isHealthy, 'the first sync')
   const hung = deferred<void>()
   Object.assign(kernel, { nft: () => hung.promise })
-  world.api.set(services, serviceOf({ name: 'web' }))
+  world.api.set(services, proxyTestService({ name: 'web' }))
   await world.run(59_000)
   t.same(codesOf(proxy), [200, 200])
   await world.run(2000)
@@ -287,7 +290,7 @@ void t.test('a proxy removes the rules of other modes, and keeps its own', async
 void t.test('the health check port reports whether this node has endpoints', async (t) => {
   const { world, kernel, proxy, restart } = await setup(9n, { statePrefix: '/p1' })
   const spec = { type: 'LoadBalancer', externalTrafficPolicy: 'Local', healthCheckNodePort: 31_000 }
-  world.api.set(services, serviceOf({ name: 'web', spec }))
+  world.api.set(services, proxyTestService({ name: 'web', spec }))
   const { process } = world.client('balancer')
   const http = process.platform.network.httpClient({ connectTimeoutMs: 1000 })
   const responderAt = async () => {
@@ -300,7 +303,10 @@ void t.test('the health check port reports whether this node has endpoints', asy
   }
   await world.run(500)
   t.same(await world.settle(responderAt()), [503, '0'])
-  world.api.set(endpointSlices, sliceOf('web', [{ ip: '10.244.1.5' }, { ip: '10.244.2.6', nodeName: 'n2' }]))
+  world.api.set(
+    endpointSlices,
+    proxyTestSlice('web', [{ ip: '10.244.1.5' }, { ip: '10.244.2.6', nodeName: 'n2' }]),
+  )
   await world.run(500)
   t.same(await world.settle(responderAt()), [200, '1'])
   await world.settle(proxy.close())
@@ -323,9 +329,12 @@ void t.test('a dual-stack Service has rules in both families, and IPv6 is set up
   await world.until(() => proxy.health().isHealthy, 'the first sync')
   t.notMatch(kernel.nftScripts.join(), /add chain ip6/)
   const clusterIPs = ['10.96.0.10', 'fd00:96::10']
-  world.api.set(services, serviceOf({ name: 'web', spec: { clusterIPs, ipFamilies: ['IPv4', 'IPv6'] } }))
-  const { metadata, ...slice } = sliceOf('web', [{ ip: 'fd00:244::5' }])
-  world.api.set(endpointSlices, sliceOf('web', [{ ip: '10.244.1.5' }]))
+  world.api.set(
+    services,
+    proxyTestService({ name: 'web', spec: { clusterIPs, ipFamilies: ['IPv4', 'IPv6'] } }),
+  )
+  const { metadata, ...slice } = proxyTestSlice('web', [{ ip: 'fd00:244::5' }])
+  world.api.set(endpointSlices, proxyTestSlice('web', [{ ip: '10.244.1.5' }]))
   world.api.set(endpointSlices, {
     ...slice,
     metadata: { ...metadata, name: 'web-6' },

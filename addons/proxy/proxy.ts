@@ -18,13 +18,19 @@ import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Component, Platform } from '../../lib/platform/platform.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { throughBalancer } from './api-balancer.ts'
-import { type Backend, type Digest, iptablesBackend, ipvsBackend, nftablesBackend } from './backends.ts'
+import {
+  type ProxyBackend,
+  type TextHasher,
+  iptablesBackend,
+  ipvsBackend,
+  nftablesBackend,
+} from './backends.ts'
 import { EndpointLag } from './endpoint-lag.ts'
-import { FamilyRules, zoneOf } from './family-rules.ts'
+import { FamilyRules, zoneLabelOf } from './family-rules.ts'
 import { type HealthPort, HealthPorts, healthPorts } from './health-ports.ts'
 import type { KernelRules } from './kernel-rules.ts'
 import { measuredSync } from './metrics.ts'
-import { isHeadless } from './rules.ts'
+import { isHeadlessSlice } from './rules.ts'
 import { SyncLoop } from './sync-loop.ts'
 import { healthResponse, type RulesHealth } from './health.ts'
 
@@ -111,7 +117,10 @@ async function removeOtherModes(
   }
 }
 
-async function chooseBackend(platform: ProxyPlatform, config: ProxyConfig): Promise<Backend | undefined> {
+async function chooseBackend(
+  platform: ProxyPlatform,
+  config: ProxyConfig,
+): Promise<ProxyBackend | undefined> {
   if (config.mode === 'none') return undefined
   const digest = digestWith(platform.crypto)
   const nft = nftablesBackend(config.kernel, digest)
@@ -154,8 +163,8 @@ function nodeAddresses({ informers, nodeName }: ProxyConfig): readonly string[] 
 async function ipv6Backend(
   platform: ProxyPlatform,
   config: ProxyConfig,
-  chosen: Backend | undefined,
-): Promise<Backend | undefined> {
+  chosen: ProxyBackend | undefined,
+): Promise<ProxyBackend | undefined> {
   if (chosen?.name !== 'nftables') return undefined
   const backend = nftablesBackend(config.kernel, digestWith(platform.crypto), 'IPv6')
   try {
@@ -182,7 +191,7 @@ class ProxyWorker implements Proxy {
   constructor(
     platform: ProxyPlatform,
     config: ProxyConfig,
-    backends: Readonly<Record<IpFamily, Backend | undefined>>,
+    backends: Readonly<Record<IpFamily, ProxyBackend | undefined>>,
   ) {
     this.#platform = platform
     this.#config = config
@@ -229,7 +238,7 @@ class ProxyWorker implements Proxy {
     const touch = () => this.#loop.touch()
     sources.services.onChange({ add: touch, update: touch, delete: touch })
     const noteSlice = (slice: EndpointSlice, change: Parameters<EndpointLag['noteChange']>[2]): void => {
-      if (isHeadless(slice)) return
+      if (isHeadlessSlice(slice)) return
       const { namespace, labels } = slice.metadata
       const service = sources.services.get(namespace, labels?.['kubernetes.io/service-name'] ?? '')
       // The first list is no change, and a restarted proxy must keep the endpoints that it has served.
@@ -243,7 +252,7 @@ class ProxyWorker implements Proxy {
     let facts = ''
     const nodeChanged = (node: Node) => {
       // Ignore heartbeats: only the zone and the pod CIDRs matter.
-      const now = `${zoneOf(node)} ${node.spec.podCIDRs ?? node.spec.podCIDR}`
+      const now = `${zoneLabelOf(node)} ${node.spec.podCIDRs ?? node.spec.podCIDR}`
       if (now !== facts) touch()
       facts = now
     }
@@ -312,7 +321,7 @@ class ProxyWorker implements Proxy {
 const base32 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'
 
 /** Base32 of the first 80 bits of SHA-256, as upstream names its chains. */
-export function digestWith(crypto: Crypto): Digest {
+export function digestWith(crypto: Crypto): TextHasher {
   return (text) => {
     let digest = ''
     let bits = 0

@@ -3,13 +3,13 @@ import type { EndpointSlice, Service } from '../../lib/api/persisted.ts'
 import { createNodeCrypto } from '../../lib/platform/node/crypto.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { createNodeProcesses } from '../../lib/platform/node/processes.ts'
-import { type Backend, iptablesBackend, nftablesBackend } from './backends.ts'
+import { type ProxyBackend, iptablesBackend, nftablesBackend } from './backends.ts'
 import { createKernelRules } from './node-kernel-rules.ts'
 import { digestWith } from './proxy.ts'
 import { virtualServices } from './rules.ts'
 import { FlowCleaner } from './stale-flows.ts'
 import { clientIp, nodeIp, podCidr, TestNode } from './testing/namespaces.ts'
-import { serviceOf, sliceOf } from './testing/objects.ts'
+import { proxyTestService, proxyTestSlice } from './testing/objects.ts'
 import { createBalancerRules } from './balancer-rules.ts'
 
 const node = new TestNode(createNodeProcesses())
@@ -21,7 +21,7 @@ t.before(() => node.open(3))
 t.teardown(() => node.close())
 
 async function applyTo(
-  backend: Backend,
+  backend: ProxyBackend,
   services: readonly Service[],
   slices: readonly EndpointSlice[],
   bridged = false,
@@ -38,7 +38,7 @@ async function applyTo(
 }
 
 function endpoints(...indexes: number[]) {
-  return sliceOf(
+  return proxyTestSlice(
     'web',
     indexes.map((index) => ({ ip: node.podIp(index) })),
   )
@@ -58,7 +58,7 @@ for (const backend of [nftablesBackend(kernel, digest), iptablesBackend(kernel, 
     })
 
     await t.test('a cluster IP balances over all endpoints, from a pod and from outside', async (t) => {
-      await applyTo(backend, [serviceOf({ name: 'web' })], [endpoints(1, 2, 3)])
+      await applyTo(backend, [proxyTestService({ name: 'web' })], [endpoints(1, 2, 3)])
       for (const from of ['pod1', 'client', 'node']) {
         const counts = await node.countResponses(from, clusterIp, 40)
         t.same([...counts.keys()].sort(), ['pod1', 'pod2', 'pod3'], `requested from ${from}`)
@@ -66,38 +66,42 @@ for (const backend of [nftablesBackend(kernel, digest), iptablesBackend(kernel, 
     })
 
     await t.test('a removed endpoint receives no more traffic', async (t) => {
-      await applyTo(backend, [serviceOf({ name: 'web' })], [endpoints(2)])
+      await applyTo(backend, [proxyTestService({ name: 'web' })], [endpoints(2)])
       t.same([...(await node.countResponses('client', clusterIp, 15)).keys()], ['pod2'])
     })
 
     await t.test('a pod reaches itself through its own Service', async (t) => {
-      await applyTo(backend, [serviceOf({ name: 'web' })], [endpoints(2)])
+      await applyTo(backend, [proxyTestService({ name: 'web' })], [endpoints(2)])
       t.equal(await node.responderAt('pod2', clusterIp), 'pod2')
     })
 
     await t.test('a Service without endpoints refuses connections immediately', async (t) => {
-      await applyTo(backend, [serviceOf({ name: 'web' })], [])
+      await applyTo(backend, [proxyTestService({ name: 'web' })], [])
       t.match(await node.connectError('pod1', clusterIp), /refused/i)
       t.match(await node.connectError('client', clusterIp), /refused/i)
     })
 
     await t.test('a node port serves external clients, and other ports of the node do not', async (t) => {
-      await applyTo(backend, [serviceOf({ name: 'web', nodePort: 30080 })], [endpoints(1, 2, 3)])
+      await applyTo(backend, [proxyTestService({ name: 'web', nodePort: 30080 })], [endpoints(1, 2, 3)])
       const counts = await node.countResponses('client', `${nodeIp}:30080`, 30)
       t.same([...counts.keys()].sort(), ['pod1', 'pod2', 'pod3'])
       t.equal(await node.responderAt('client', `${nodeIp}:30081`), '')
     })
 
     await t.test('with the Local policy only local endpoints respond', async (t) => {
-      const service = serviceOf({ name: 'web', nodePort: 30080, spec: { externalTrafficPolicy: 'Local' } })
-      const slice = sliceOf('web', [{ ip: node.podIp(1), nodeName: 'n2' }, { ip: node.podIp(3) }])
+      const service = proxyTestService({
+        name: 'web',
+        nodePort: 30080,
+        spec: { externalTrafficPolicy: 'Local' },
+      })
+      const slice = proxyTestSlice('web', [{ ip: node.podIp(1), nodeName: 'n2' }, { ip: node.podIp(3) }])
       await applyTo(backend, [service], [slice])
       t.same([...(await node.countResponses('client', `${nodeIp}:30080`, 12)).keys()], ['pod3'])
       t.same([...(await node.countResponses('pod2', `${nodeIp}:30080`, 20)).keys()].sort(), ['pod1', 'pod3'])
     })
 
     await t.test('session affinity survives changes to other endpoints', async (t) => {
-      const service = serviceOf({ name: 'web', spec: { sessionAffinity: 'ClientIP' } })
+      const service = proxyTestService({ name: 'web', spec: { sessionAffinity: 'ClientIP' } })
       await applyTo(backend, [service], [endpoints(1, 2)])
       const first = [...(await node.countResponses('client', clusterIp, 12)).keys()]
       t.equal(first.length, 1)
@@ -106,21 +110,24 @@ for (const backend of [nftablesBackend(kernel, digest), iptablesBackend(kernel, 
     })
 
     await t.test('an external IP that points at the node works', async (t) => {
-      const service = serviceOf({ name: 'web', spec: { externalIPs: ['10.213.9.9'] } })
+      const service = proxyTestService({ name: 'web', spec: { externalIPs: ['10.213.9.9'] } })
       await applyTo(backend, [service], [endpoints(1)])
       t.equal(await node.responderAt('client', '10.213.9.9'), 'pod1')
     })
 
     await t.test('pods on one bridge reach each other without bridge netfilter', async (t) => {
       await node.sh('node', 'echo 0 > /proc/sys/net/bridge/bridge-nf-call-iptables')
-      await applyTo(backend, [serviceOf({ name: 'web' })], [endpoints(2)], true)
+      await applyTo(backend, [proxyTestService({ name: 'web' })], [endpoints(2)], true)
       t.equal(await node.responderAt('pod1', clusterIp), 'pod2')
       await kernel.filterBridges()
     })
 
     await t.test('a load balancer address serves only its source ranges', async (t) => {
       const guarded = (range: string): Service => ({
-        ...serviceOf({ name: 'web', spec: { type: 'LoadBalancer', loadBalancerSourceRanges: [range] } }),
+        ...proxyTestService({
+          name: 'web',
+          spec: { type: 'LoadBalancer', loadBalancerSourceRanges: [range] },
+        }),
         status: { loadBalancer: { ingress: [{ ip: '10.213.9.8' }] } },
       })
       await applyTo(backend, [guarded('198.51.100.0/24')], [endpoints(1)])
@@ -133,7 +140,7 @@ for (const backend of [nftablesBackend(kernel, digest), iptablesBackend(kernel, 
       for (const step of ['true', 'nft flush ruleset']) {
         await node.sh('node', step)
         await backend.verify()
-        await applyTo(backend, [serviceOf({ name: 'web' })], [endpoints(2)])
+        await applyTo(backend, [proxyTestService({ name: 'web' })], [endpoints(2)])
       }
       t.equal(await node.responderAt('client', clusterIp), 'pod2')
     })
@@ -145,7 +152,7 @@ for (const backend of [nftablesBackend(kernel, digest), iptablesBackend(kernel, 
           : 'iptables -t nat -R KUBE-SERVICES 1 -j RETURN'
       await node.sh('node', replacement)
       await backend.verify()
-      await applyTo(backend, [serviceOf({ name: 'web' })], [endpoints(2)])
+      await applyTo(backend, [proxyTestService({ name: 'web' })], [endpoints(2)])
       t.equal(await node.responderAt('client', clusterIp), 'pod2')
     })
 
@@ -164,9 +171,9 @@ void t.test('a table is observed, and changed in place', async (t) => {
     kernel.nft(script).then(() => {
       scripts.push(script)
     })
-  const service = serviceOf({ name: 'web', nodePort: 30080, spec: { sessionAffinity: 'ClientIP' } })
-  const other = serviceOf({ name: 'other', clusterIP: '10.96.0.11' })
-  const sync = async (backend: Backend) => {
+  const service = proxyTestService({ name: 'web', nodePort: 30080, spec: { sessionAffinity: 'ClientIP' } })
+  const other = proxyTestService({ name: 'other', clusterIP: '10.96.0.11' })
+  const sync = async (backend: ProxyBackend) => {
     await backend.verify()
     await applyTo(backend, [service, other], [endpoints(1, 2)])
   }
@@ -211,10 +218,10 @@ void t.test('an IPv6 cluster IP reaches its endpoints', async (t) => {
   const backend = nftablesBackend(kernel, digest, 'IPv6')
   t.teardown(() => backend.cleanup())
   for (const prepare of [kernel.filterBridges, kernel.forwardPackets]) t.equal(await prepare('IPv6'), true)
-  const slice = sliceOf('web', [{ ip: node.podIpv6(2) }])
+  const slice = proxyTestSlice('web', [{ ip: node.podIpv6(2) }])
   const facts = { family: 'IPv6', name: 'n1', zone: '', ownAddresses: [] } as const
   const services = virtualServices(
-    [serviceOf({ name: 'web', clusterIP: 'fd00:96::10' })],
+    [proxyTestService({ name: 'web', clusterIP: 'fd00:96::10' })],
     [{ ...slice, addressType: 'IPv6' }],
     facts,
   )
@@ -230,9 +237,9 @@ void t.test('an IPv6 cluster IP reaches its endpoints', async (t) => {
 void t.test('only the UDP conntrack entries of a removed endpoint are deleted', async (t) => {
   const backend = nftablesBackend(kernel, digest)
   t.teardown(() => backend.cleanup())
-  const service = serviceOf({ name: 'dns', protocol: 'UDP', port: 53, nodePort: 30053 })
+  const service = proxyTestService({ name: 'dns', protocol: 'UDP', port: 53, nodePort: 30053 })
   const slice = (...indexes: number[]) =>
-    sliceOf(
+    proxyTestSlice(
       'dns',
       indexes.map((index) => ({ ip: node.podIp(index) })),
       { protocol: 'UDP', port: 53 },
@@ -274,7 +281,11 @@ void t.test('UDP conntrack entries are all deleted, although others expire meanw
   const timeout = '/proc/sys/net/netfilter/nf_conntrack_udp_timeout'
   t.teardown(() => node.sh('node', `echo 30 > ${timeout}`).then(() => backend.cleanup()))
   const udp = { protocol: 'UDP', port: 53 } as const
-  await applyTo(backend, [serviceOf({ name: 'dns', ...udp })], [sliceOf('dns', [{ ip: node.podIp(1) }], udp)])
+  await applyTo(
+    backend,
+    [proxyTestService({ name: 'dns', ...udp })],
+    [proxyTestSlice('dns', [{ ip: node.podIp(1) }], udp)],
+  )
   await node.sh('node', `echo 1 > ${timeout}`)
   // The first flows are expiring by the time that the last ones begin.
   const sendDatagrams = `for (1..3000) {
@@ -304,8 +315,8 @@ void t.test('a rootless proxy applies more rules than fit in one netlink message
   const numbers = Array.from({ length: 250 }, (_, index) => index + 1)
   await applyTo(
     nftablesBackend(createKernelRules({ ...processes, run }), digest, 'IPv4'),
-    numbers.map((n) => serviceOf({ name: `web-${n}`, clusterIP: `10.96.1.${n}` })),
-    numbers.map((n) => sliceOf(`web-${n}`, [{ ip: `10.244.1.${n}` }])),
+    numbers.map((n) => proxyTestService({ name: `web-${n}`, clusterIP: `10.96.1.${n}` })),
+    numbers.map((n) => proxyTestSlice(`web-${n}`, [{ ip: `10.244.1.${n}` }])),
   )
   const { stdout } = await run({ command: 'nft', args: ['list', 'ruleset'], timeoutMs: 30_000 })
   t.equal(stdout.match(/dnat to/g)?.length, numbers.length)

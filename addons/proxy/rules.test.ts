@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { EndpointSlice, Service } from '../../lib/api/persisted.ts'
 import { type VirtualService, virtualServices } from './rules.ts'
-import { serviceOf, sliceOf } from './testing/objects.ts'
+import { proxyTestService, proxyTestSlice } from './testing/objects.ts'
 
 function rules(
   services: readonly Service[],
@@ -21,16 +21,16 @@ const ips = (targets: readonly { readonly ip: string }[]) => targets.map(({ ip }
 
 void t.test('headless, ExternalName and other proxies’ Services have no rules', (t) => {
   const none = [
-    serviceOf({ name: 'headless', clusterIP: 'None' }),
-    serviceOf({ name: 'pending', clusterIP: '' }),
-    serviceOf({ name: 'external', spec: { type: 'ExternalName', externalName: 'example.com' } }),
-    serviceOf({ name: 'v6', clusterIP: 'fd00::1' }),
-    serviceOf({ name: 'other', labels: { 'service.kubernetes.io/service-proxy-name': 'cilium' } }),
+    proxyTestService({ name: 'headless', clusterIP: 'None' }),
+    proxyTestService({ name: 'pending', clusterIP: '' }),
+    proxyTestService({ name: 'external', spec: { type: 'ExternalName', externalName: 'example.com' } }),
+    proxyTestService({ name: 'v6', clusterIP: 'fd00::1' }),
+    proxyTestService({ name: 'other', labels: { 'service.kubernetes.io/service-proxy-name': 'cilium' } }),
   ]
   t.same(
     rules(
       none,
-      none.map(({ metadata }) => sliceOf(metadata.name, [{ ip: '10.0.0.1' }])),
+      none.map(({ metadata }) => proxyTestSlice(metadata.name, [{ ip: '10.0.0.1' }])),
     ),
     [],
   )
@@ -41,36 +41,37 @@ void t.test('ready endpoints get traffic, or else serving terminating ones', (t)
   const gone = { ip: '10.0.0.3', ready: false, serving: false, terminating: true }
   const terminating = { ip: '10.0.0.2', ready: false, serving: true, terminating: true }
   const starting = { ip: '10.0.0.4', ready: false, serving: false }
-  const service = serviceOf({ name: 'web' })
-  t.same(ips(only(service, [sliceOf('web', [{ ip: '10.0.0.1' }, terminating, gone, starting])]).internal), [
-    '10.0.0.1',
-  ])
-  t.same(ips(only(service, [sliceOf('web', [terminating, gone, starting])]).internal), ['10.0.0.2'])
-  t.same(ips(only(service, [sliceOf('web', [gone, starting])]).internal), [])
+  const service = proxyTestService({ name: 'web' })
+  t.same(
+    ips(only(service, [proxyTestSlice('web', [{ ip: '10.0.0.1' }, terminating, gone, starting])]).internal),
+    ['10.0.0.1'],
+  )
+  t.same(ips(only(service, [proxyTestSlice('web', [terminating, gone, starting])]).internal), ['10.0.0.2'])
+  t.same(ips(only(service, [proxyTestSlice('web', [gone, starting])]).internal), [])
   t.end()
 })
 
 void t.test('the internal and external Local policies each use only local endpoints', (t) => {
-  const slice = sliceOf('web', [
+  const slice = proxyTestSlice('web', [
     { ip: '10.0.0.1', nodeName: 'n1' },
     { ip: '10.0.0.2', nodeName: 'n2' },
   ])
   const external = only(
-    serviceOf({ name: 'web', nodePort: 30000, spec: { externalTrafficPolicy: 'Local' } }),
+    proxyTestService({ name: 'web', nodePort: 30000, spec: { externalTrafficPolicy: 'Local' } }),
     [slice],
   )
   t.same(
     [ips(external.internal), ips(external.external), ips(external.cluster)],
     [['10.0.0.1', '10.0.0.2'], ['10.0.0.1'], ['10.0.0.1', '10.0.0.2']],
   )
-  const internal = only(serviceOf({ name: 'web', spec: { internalTrafficPolicy: 'Local' } }), [slice])
+  const internal = only(proxyTestService({ name: 'web', spec: { internalTrafficPolicy: 'Local' } }), [slice])
   t.same(ips(internal.internal), ['10.0.0.1'])
   t.end()
 })
 
 void t.test('a Local policy without local endpoints records whether remote ones exist', (t) => {
-  const service = serviceOf({ name: 'web', spec: { internalTrafficPolicy: 'Local' } })
-  const elsewhere = only(service, [sliceOf('web', [{ ip: '10.0.0.2', nodeName: 'n2' }])])
+  const service = proxyTestService({ name: 'web', spec: { internalTrafficPolicy: 'Local' } })
+  const elsewhere = only(service, [proxyTestSlice('web', [{ ip: '10.0.0.2', nodeName: 'n2' }])])
   t.same([ips(elsewhere.internal), elsewhere.hasTargetsSomewhere], [[], true])
   t.equal(only(service, []).hasTargetsSomewhere, false)
   t.end()
@@ -78,48 +79,51 @@ void t.test('a Local policy without local endpoints records whether remote ones 
 
 void t.test('ports are matched by name and protocol, and an endpoint in two slices counts once', (t) => {
   const slices = [
-    sliceOf('web', [{ ip: '10.0.0.1', ready: false }], { name: 'old' }),
-    sliceOf('web', [{ ip: '10.0.0.1' }], { name: 'new' }),
-    sliceOf('web', [{ ip: '10.0.0.9' }], { name: 'udp', protocol: 'UDP' }),
-    sliceOf('other', [{ ip: '10.0.0.8' }]),
+    proxyTestSlice('web', [{ ip: '10.0.0.1', ready: false }], { name: 'old' }),
+    proxyTestSlice('web', [{ ip: '10.0.0.1' }], { name: 'new' }),
+    proxyTestSlice('web', [{ ip: '10.0.0.9' }], { name: 'udp', protocol: 'UDP' }),
+    proxyTestSlice('other', [{ ip: '10.0.0.8' }]),
   ]
-  t.same(only(serviceOf({ name: 'web' }), slices).internal, [{ ip: '10.0.0.1', port: 8080 }])
+  t.same(only(proxyTestService({ name: 'web' }), slices).internal, [{ ip: '10.0.0.1', port: 8080 }])
   t.end()
 })
 
 void t.test('zone hints apply only if every endpoint has one and one matches this zone', (t) => {
-  const service = serviceOf({ name: 'web' })
+  const service = proxyTestService({ name: 'web' })
   const hinted = [
     { ip: '10.0.0.1', zones: ['a'] },
     { ip: '10.0.0.2', zones: ['b'] },
   ]
-  t.same(ips(only(service, [sliceOf('web', hinted)], 'a').internal), ['10.0.0.1'])
-  t.same(ips(only(service, [sliceOf('web', hinted)], 'c').internal), ['10.0.0.1', '10.0.0.2'])
-  t.same(ips(only(service, [sliceOf('web', [...hinted, { ip: '10.0.0.3' }])], 'a').internal).length, 3)
+  t.same(ips(only(service, [proxyTestSlice('web', hinted)], 'a').internal), ['10.0.0.1'])
+  t.same(ips(only(service, [proxyTestSlice('web', hinted)], 'c').internal), ['10.0.0.1', '10.0.0.2'])
+  t.same(ips(only(service, [proxyTestSlice('web', [...hinted, { ip: '10.0.0.3' }])], 'a').internal).length, 3)
   t.end()
 })
 
 void t.test('ClientIP affinity times out after three hours by default', (t) => {
-  t.equal(only(serviceOf({ name: 'web' }), []).affinitySeconds, undefined)
-  t.equal(only(serviceOf({ name: 'web', spec: { sessionAffinity: 'ClientIP' } }), []).affinitySeconds, 10_800)
+  t.equal(only(proxyTestService({ name: 'web' }), []).affinitySeconds, undefined)
+  t.equal(
+    only(proxyTestService({ name: 'web', spec: { sessionAffinity: 'ClientIP' } }), []).affinitySeconds,
+    10_800,
+  )
   const config = { clientIP: { timeoutSeconds: 7 } }
   const spec = { sessionAffinity: 'ClientIP', sessionAffinityConfig: config }
-  t.equal(only(serviceOf({ name: 'web', spec }), []).affinitySeconds, 7)
+  t.equal(only(proxyTestService({ name: 'web', spec }), []).affinitySeconds, 7)
   t.end()
 })
 
 void t.test('invalid addresses never reach the rules', (t) => {
-  const service = serviceOf({ name: 'web', spec: { externalIPs: ['10.0.0.1; drop', '192.0.2.1'] } })
-  const slice = sliceOf('web', [{ ip: '10.0.0.300' }, { ip: 'a }' }, { ip: '10.0.0.2' }])
+  const service = proxyTestService({ name: 'web', spec: { externalIPs: ['10.0.0.1; drop', '192.0.2.1'] } })
+  const slice = proxyTestSlice('web', [{ ip: '10.0.0.300' }, { ip: 'a }' }, { ip: '10.0.0.2' }])
   const found = only(service, [slice])
   t.same([found.externalIps, ips(found.internal)], [['192.0.2.1'], ['10.0.0.2']])
   t.end()
 })
 
 void t.test('a Service that the node serves itself has rules only while it has endpoints', (t) => {
-  const dns = serviceOf({ name: 'dns', clusterIP: '10.96.0.53' })
+  const dns = proxyTestService({ name: 'dns', clusterIP: '10.96.0.53' })
   t.same(rules([dns], []), [])
-  t.same(rules([dns], [sliceOf('dns', [{ ip: '10.0.0.1', ready: false }])]), [])
-  t.same(ips(only(dns, [sliceOf('dns', [{ ip: '10.0.0.1' }])]).internal), ['10.0.0.1'])
+  t.same(rules([dns], [proxyTestSlice('dns', [{ ip: '10.0.0.1', ready: false }])]), [])
+  t.same(ips(only(dns, [proxyTestSlice('dns', [{ ip: '10.0.0.1' }])]).internal), ['10.0.0.1'])
   t.end()
 })

@@ -14,7 +14,7 @@ import type { Endpoint, ServicePort } from '../../lib/api/types.ts'
 
 export type Protocol = 'tcp' | 'udp' | 'sctp'
 
-export interface Target {
+export interface ServiceTarget {
   readonly ip: string
   readonly port: number
 }
@@ -32,13 +32,13 @@ export interface VirtualService {
   /** The ClientIP session affinity timeout. */
   readonly affinitySeconds: number | undefined
   /** For traffic to the cluster IP. */
-  readonly internal: readonly Target[]
+  readonly internal: readonly ServiceTarget[]
   /** For traffic to node ports and external addresses. */
-  readonly external: readonly Target[]
+  readonly external: readonly ServiceTarget[]
   /** For in-cluster traffic to an external address when the external policy is Local. */
-  readonly cluster: readonly Target[]
+  readonly cluster: readonly ServiceTarget[]
   /** The endpoints that keep their open UDP flows. They include terminating endpoints that still serve. */
-  readonly serving: readonly Target[]
+  readonly serving: readonly ServiceTarget[]
   /** Local preserves the client address and uses no other node. */
   readonly externalPolicy: 'Cluster' | 'Local'
   /** Traffic without a target is dropped if this is true, and rejected otherwise. */
@@ -49,7 +49,7 @@ export interface VirtualService {
   readonly guardedIps: readonly string[]
 }
 
-export interface NodeInfo {
+export interface ProxyNode {
   readonly family: IpFamily
   readonly name: string
   readonly zone: string
@@ -66,7 +66,7 @@ const defaultAffinitySeconds = 10_800
 export function virtualServices(
   services: readonly Service[],
   slices: readonly EndpointSlice[],
-  node: NodeInfo,
+  node: ProxyNode,
 ): readonly VirtualService[] {
   const slicesOf = groupSlices(slices, node.family)
   const found: VirtualService[] = []
@@ -90,7 +90,7 @@ function clusterIpOf({ metadata, spec }: Service, family: IpFamily): string | un
 }
 
 /** Slices of headless Services need no rules. */
-export function isHeadless({ metadata }: EndpointSlice): boolean {
+export function isHeadlessSlice({ metadata }: EndpointSlice): boolean {
   return metadata.labels?.[headlessLabel] !== undefined
 }
 
@@ -103,7 +103,7 @@ export function groupSlices(
   for (const slice of slices) {
     const { namespace, labels = {} } = slice.metadata
     const name = labels[serviceNameLabel]
-    if (slice.addressType !== family || name === undefined || isHeadless(slice)) continue
+    if (slice.addressType !== family || name === undefined || isHeadlessSlice(slice)) continue
     const key = `${namespace}/${name}`
     const group = groups.get(key)
     if (group) group.push(slice)
@@ -112,7 +112,7 @@ export function groupSlices(
   return groups
 }
 
-interface Candidate extends Target {
+interface Candidate extends ServiceTarget {
   readonly isReady: boolean
   readonly isServing: boolean
   readonly isTerminating: boolean
@@ -126,7 +126,7 @@ function virtualService(options: {
   readonly clusterIp: string
   readonly port: ServicePort
   readonly slices: readonly EndpointSlice[]
-  readonly node: NodeInfo
+  readonly node: ProxyNode
 }): VirtualService {
   const { service, clusterIp, port, slices, node } = options
   const { family } = node
@@ -162,7 +162,7 @@ function virtualService(options: {
 function candidatesFor(
   port: ServicePort,
   slices: readonly EndpointSlice[],
-  node: NodeInfo,
+  node: ProxyNode,
 ): readonly Candidate[] {
   const byTarget = new Map<string, Candidate>()
   for (const slice of slices) {
@@ -183,7 +183,7 @@ function candidatesFor(
   return Array.from(byTarget.values()).sort(byTargetOrder)
 }
 
-function candidateOf(endpoint: Endpoint, target: Target, node: NodeInfo): Candidate {
+function candidateOf(endpoint: Endpoint, target: ServiceTarget, node: ProxyNode): Candidate {
   const { conditions, hints } = endpoint
   const isReady = conditions?.ready !== false
   return {
@@ -198,13 +198,13 @@ function candidateOf(endpoint: Endpoint, target: Target, node: NodeInfo): Candid
 }
 
 /** Ready endpoints, or else serving terminating ones, so that a rollout drops no traffic. */
-function usable(candidates: readonly Candidate[]): readonly Target[] {
+function usable(candidates: readonly Candidate[]): readonly ServiceTarget[] {
   const ready = candidates.filter(({ isReady }) => isReady)
   const chosen = ready.length > 0 ? ready : candidates.filter((one) => one.isServing && one.isTerminating)
   return chosen.map(({ ip, port }) => ({ ip, port }))
 }
 
-function narrowedByHints(candidates: readonly Candidate[], node: NodeInfo): readonly Candidate[] {
+function narrowedByHints(candidates: readonly Candidate[], node: ProxyNode): readonly Candidate[] {
   const ready = candidates.filter(({ isReady }) => isReady)
   const narrowed = (hintsOf: (candidate: Candidate) => readonly string[], own: string) => {
     if (own === '' || ready.some((candidate) => hintsOf(candidate).length === 0)) return []
@@ -235,7 +235,7 @@ export function protocolOf(text: string | undefined): Protocol {
   return text === 'UDP' ? 'udp' : text === 'SCTP' ? 'sctp' : 'tcp'
 }
 
-function byTargetOrder(a: Target, b: Target): number {
+function byTargetOrder(a: ServiceTarget, b: ServiceTarget): number {
   return a.ip === b.ip ? a.port - b.port : a.ip < b.ip ? -1 : 1
 }
 

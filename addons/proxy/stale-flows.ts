@@ -9,10 +9,10 @@ import type { IpFamily } from '../../lib/api/meta/ip-address.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import type { FlowFilter, KernelRules, UdpFlow } from './kernel-rules.ts'
-import type { Target, VirtualService } from './rules.ts'
+import type { ServiceTarget, VirtualService } from './rules.ts'
 
 /** The serving endpoints behind each `address port`. The address of a node port is `*`. */
-type Frontends = ReadonlyMap<string, readonly Target[]>
+type Frontends = ReadonlyMap<string, readonly ServiceTarget[]>
 
 export class FlowCleaner {
   readonly #kernel: KernelRules
@@ -92,7 +92,7 @@ function filtersFor(stale: readonly UdpFlow[], frontends: Frontends): readonly F
 }
 
 function frontendsOf(services: readonly VirtualService[]): Frontends {
-  const frontends = new Map<string, readonly Target[]>()
+  const frontends = new Map<string, readonly ServiceTarget[]>()
   for (const { protocol, clusterIp, externalIps, port, nodePort, serving } of services) {
     if (protocol !== 'udp') continue
     for (const ip of [clusterIp, ...externalIps]) frontends.set(`${ip} ${port}`, serving)

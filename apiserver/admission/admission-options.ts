@@ -11,10 +11,10 @@
  * Source: k8s.io/apiserver pkg/admission/config.go; k8s.io/pod-security-admission admission/api.
  */
 import { parseYaml } from '../../lib/api/meta/yaml.ts'
-import { listAt, objectAt, textAt } from '../../lib/api/meta/file-fields.ts'
-import { configurationOf } from '../configuration-file.ts'
+import { listAt, objectAt, fileTextAt } from '../../lib/api/meta/file-fields.ts'
+import { parseConfigurationFile } from '../configuration-file.ts'
 import type { PodSecurityConfig } from './pod-security/pod-security.ts'
-import { policyOf } from './pod-security/policy.ts'
+import { podSecurityPolicyOf } from './pod-security/policy.ts'
 
 /** Plugins that are enabled by default. */
 const defaultPlugins = [
@@ -79,14 +79,14 @@ export function parseAdmissionConfiguration(
   text: string,
   readFile: (path: string) => string,
 ): Pick<AdmissionOptions, 'podSecurity'> {
-  const root = configurationOf(text, 'AdmissionConfiguration', ['plugins'])
+  const root = parseConfigurationFile(text, 'AdmissionConfiguration', ['plugins'])
   const plugins = listAt(root['plugins'], 'plugins').map((item, index) => {
     const at = `plugins[${index}]`
     const { name, path, configuration } = objectAt(item, at, ['name', 'path', 'configuration'])
     if (name !== 'PodSecurity') throw new Error(`${at}.name: only PodSecurity is configurable`)
     if (path === undefined || path === '') return podSecurityAt(configuration, `${at}.configuration`)
     if (configuration !== undefined) throw new Error(`${at}: path and configuration can't both be set`)
-    return podSecurityAt(parseYaml(readFile(textAt(path, `${at}.path`)), nestingMax).value, `${at}.path`)
+    return podSecurityAt(parseYaml(readFile(fileTextAt(path, `${at}.path`)), nestingMax).value, `${at}.path`)
   })
   if (plugins.length > 1) throw new Error('plugins: PodSecurity is duplicated')
   return { podSecurity: plugins[0] }
@@ -107,15 +107,15 @@ function podSecurityAt(value: unknown, at: string): PodSecurityConfig {
     .filter(([, setting]) => setting !== undefined)
     .map(
       ([field, setting]) =>
-        [`pod-security.kubernetes.io/${field}`, textAt(setting, `${at}.defaults.${field}`)] as const,
+        [`pod-security.kubernetes.io/${field}`, fileTextAt(setting, `${at}.defaults.${field}`)] as const,
     )
-  const { policy, problems } = policyOf(Object.fromEntries(labels))
+  const { policy, problems } = podSecurityPolicyOf(Object.fromEntries(labels))
   for (const { key, message } of problems)
     throw new Error(`${at}.defaults.${key.slice(key.indexOf('/') + 1)}: ${message}`)
   const exempt = objectAt(exemptions ?? {}, `${at}.exemptions`, ['usernames', 'namespaces', 'runtimeClasses'])
   const names = (field: string) =>
     listAt(exempt[field], `${at}.exemptions.${field}`).map((name, index) =>
-      textAt(name, `${at}.exemptions.${field}[${index}]`),
+      fileTextAt(name, `${at}.exemptions.${field}[${index}]`),
     )
   return {
     defaults: policy,

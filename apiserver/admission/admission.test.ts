@@ -1,5 +1,5 @@
 import t from 'tap'
-import { catalog, findKind } from '../../lib/api/catalog.ts'
+import { kindCatalog, findKind } from '../../lib/api/catalog.ts'
 import { defaultFeatures } from '../../lib/api/features.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
@@ -146,7 +146,7 @@ void t.test('DenyServiceExternalIPs allows existing external IPs and rejects new
 
 void t.test('upstream plugins can be enabled and disabled by name', async (t) => {
   const parts = trusted<AdmissionParts>({
-    kinds: new KindRegistry(catalog),
+    kinds: new KindRegistry(kindCatalog),
     features: defaultFeatures,
     options: { enabled: admissionPluginNames },
   })

@@ -6,7 +6,7 @@
  */
 import type { Kind, KubeObject } from '../../lib/api/kind.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
-import type { Exchange } from '../pipeline/exchange.ts'
+import type { RequestExchange } from '../pipeline/exchange.ts'
 import { isTrue } from '../pipeline/request-info.ts'
 import type { Admission } from './plugin.ts'
 
@@ -20,7 +20,7 @@ const optionNames: Readonly<Record<string, string>> = {
 const streams = ['stdin', 'stdout', 'stderr', 'tty'] as const
 
 /** Builds the options object from the query parameters. */
-export function connectOptions({ info }: Pick<Exchange, 'info'>): KubeObject {
+export function connectOptions({ info }: Pick<RequestExchange, 'info'>): KubeObject {
   const { query, subresource, resource, rest } = info
   const kind = `${resourceNames[resource] ?? ''}${optionNames[subresource] ?? ''}`
   const flags = streams.filter((name) => isTrue(query.get(name)))
@@ -39,7 +39,11 @@ export function connectOptions({ info }: Pick<Exchange, 'info'>): KubeObject {
 }
 
 /** @throws ApiError if a plugin rejects the request */
-export async function admitConnect(admission: Admission, exchange: Exchange, kind: Kind): Promise<void> {
+export async function admitConnect(
+  admission: Admission,
+  exchange: RequestExchange,
+  kind: Kind,
+): Promise<void> {
   const { info, user, warnings, annotations } = exchange
   const attributes = {
     operation: 'CONNECT',

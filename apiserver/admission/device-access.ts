@@ -7,7 +7,7 @@ import { namespaces } from '../../lib/api/core/namespace.ts'
 import type { Features } from '../../lib/api/features.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
 import { asKind } from '../../lib/api/meta/as-kind.ts'
-import { collect, type Problems } from '../../lib/api/meta/field-checks.ts'
+import { collect, type FieldErrors } from '../../lib/api/meta/field-checks.ts'
 import { forbiddenField } from '../../lib/api/meta/field-error.ts'
 import { findFields } from '../../lib/api/meta/field-pattern.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
@@ -16,7 +16,7 @@ import { adminAccessLabel } from '../../lib/api/resource/names.ts'
 import type { AllocationResult } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Authorizer } from '../authz/authorizer.ts'
-import { objectKey } from '../storage/keys.ts'
+import { storageKeyOf } from '../storage/keys.ts'
 import type { Lookup } from './lookup.ts'
 import type { AdmissionPlugin, Attributes } from './plugin.ts'
 
@@ -48,7 +48,7 @@ export function deviceAccess(parts: Parts): AdmissionPlugin {
 async function adminProblems(
   { storage }: Lookup,
   { object, oldObject, namespace }: Attributes,
-): Promise<Problems> {
+): Promise<FieldErrors> {
   const useIn = (claim: KubeObject | undefined, pattern: string) =>
     findFields(claim, pattern).find(({ value }) => value === true)
   const [added] = adminAccessFields
@@ -56,7 +56,7 @@ async function adminProblems(
     .map((pattern) => useIn(object, pattern))
     .filter(isDefined)
   if (!added) return []
-  const stored = await storage.get(objectKey(namespaces, undefined, namespace))
+  const stored = await storage.get(storageKeyOf(namespaces, undefined, namespace))
   if (stored?.object().metadata.labels?.[adminAccessLabel] === 'true') return []
   return [
     forbiddenField(
@@ -66,7 +66,7 @@ async function adminProblems(
   ]
 }
 
-async function statusProblems({ authorizer }: Parts, attributes: Attributes): Promise<Problems> {
+async function statusProblems({ authorizer }: Parts, attributes: Attributes): Promise<FieldErrors> {
   const { kind, user, namespace, object, oldObject, verb = 'update' } = attributes
   const next = (object && asKind('ResourceClaim', object).status) ?? {}
   const previous = (oldObject && asKind('ResourceClaim', oldObject).status) ?? {}

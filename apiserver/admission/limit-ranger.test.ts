@@ -1,6 +1,6 @@
 /** Tests LimitRange defaulting and enforcement through the API. */
 import t from 'tap'
-import { type Reply, ServerWorld } from '../server.fixture.ts'
+import { type TestResponse, ServerWorld } from '../server.fixture.ts'
 
 const core = '/api/v1/namespaces/default'
 
@@ -13,7 +13,7 @@ async function limited(...limits: readonly object[]): Promise<ServerWorld> {
   return world
 }
 
-function create(world: ServerWorld, spec: object): Promise<Reply> {
+function create(world: ServerWorld, spec: object): Promise<TestResponse> {
   const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: 'p' }, spec }
   return world.call('POST', `${core}/pods?dryRun=All`, pod)
 }

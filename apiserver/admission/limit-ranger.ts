@@ -4,7 +4,12 @@
  * Source: k8s.io/kubernetes plugin/pkg/admission/limitranger.
  */
 import { limitRanges } from '../../lib/api/core/limit-range.ts'
-import { podLimits, podRequests, parseResources, type Resources } from '../../lib/api/core/pod-resources.ts'
+import {
+  podLimits,
+  podRequests,
+  parseResourceAmounts,
+  type Resources,
+} from '../../lib/api/core/pod-resources.ts'
 import { asKind } from '../../lib/api/meta/as-kind.ts'
 import {
   canonicalQuantity,
@@ -118,7 +123,7 @@ function problemsOf(attributes: Attributes, object: KubeObject, item: LimitRange
   if (isCore(attributes, 'persistentvolumeclaims')) {
     if (item.type !== 'PersistentVolumeClaim') return []
     const { spec } = asKind('PersistentVolumeClaim', object)
-    const requests = parseResources(spec?.resources?.requests)
+    const requests = parseResourceAmounts(spec?.resources?.requests)
     return [
       ...belowMin(item, { requests, limits: new Map() }),
       ...entries(item.max).flatMap(([name, text]) =>
@@ -142,8 +147,8 @@ function requirementsOf(pod: Pod, type: string): readonly Requirements[] {
   }
   if (type !== 'Container') return []
   return [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])].map(({ resources }) => ({
-    requests: parseResources(resources?.requests),
-    limits: parseResources(resources?.limits),
+    requests: parseResourceAmounts(resources?.requests),
+    limits: parseResourceAmounts(resources?.limits),
   }))
 }
 

@@ -3,7 +3,7 @@ import type { KubeObject } from '../../lib/api/kind.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { CacherSet } from '../cacher/cacher-set.ts'
-import { objectKey, type StoredKind } from '../storage/keys.ts'
+import { storageKeyOf, type StoredKind } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 
 export interface Lookup {
@@ -12,13 +12,13 @@ export interface Lookup {
 }
 
 /** Reads from the watch cache, so a hit may be stale. A miss is confirmed against the store. */
-export async function findObject<T>(
+export async function lookUpObject<T>(
   lookup: Lookup,
   kind: StoredKind<T>,
   namespace: string,
   name: string,
 ): Promise<(Persisted<T> & KubeObject) | undefined> {
-  const key = objectKey(kind, namespace, name)
+  const key = storageKeyOf(kind, namespace, name)
   const cacher = lookup.cachers.for(kind)
   const cached = cacher.isReady ? cacher.get(key) : undefined
   const stored = cached ?? (await lookup.storage.get(key))

@@ -8,7 +8,7 @@ import { fieldOf } from '../../lib/api/meta/json.ts'
 import { forbidden, namespaceTerminating, notFound } from '../../lib/api/meta/status.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import { objectKey } from '../storage/keys.ts'
+import { storageKeyOf } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import type { Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
@@ -39,7 +39,7 @@ async function requireActiveNamespace(lookup: Lookup, attributes: Attributes): P
     isTerminating(stored.object()) ? namespaceTerminating(kind, attributes.name, namespace) : undefined
   const refusalBy = (stored?: StoredObject) =>
     stored ? terminating(stored) : notFound(namespaces, namespace)
-  const key = objectKey(namespaces, '', namespace)
+  const key = storageKeyOf(namespaces, '', namespace)
   const cacher = lookup.cachers.for(namespaces)
   const cached = cacher.isReady ? cacher.get(key) : undefined
   const stored = cached && !isTerminating(cached.object()) ? cached : await lookup.storage.get(key)

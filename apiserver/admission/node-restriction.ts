@@ -20,9 +20,9 @@ import { forbidden } from '../../lib/api/meta/status.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
 import type { Pod } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import { nodeNameOf } from '../authz/node.ts'
+import { kubeletNodeNameOf } from '../authz/node.ts'
 import { referredResource } from '../authz/pod-references.ts'
-import { findObject } from './lookup.ts'
+import { lookUpObject } from './lookup.ts'
 import { type NodeTokenParts, tokenProblem } from './node-token.ts'
 import type { AdmissionPlugin, Attributes } from './plugin.ts'
 
@@ -32,7 +32,7 @@ export function nodeRestriction(parts: NodeTokenParts): AdmissionPlugin {
   return {
     name: 'NodeRestriction',
     async validate(attributes) {
-      const node = nodeNameOf(attributes.user)
+      const node = kubeletNodeNameOf(attributes.user)
       if (node === undefined) return
       const problem = problemOf(node, attributes) ?? (await relatedProblem(parts, node, attributes))
       if (problem !== undefined) throw forbidden(attributes.kind, attributes.name, problem)
@@ -77,12 +77,12 @@ async function relatedProblem(
     return await tokenProblem(parts, node, attributes, object)
   if (kind.resource !== 'pods') return undefined
   if (subresource === 'eviction') {
-    const pod = await findObject(parts, pods, attributes.namespace, attributes.name)
+    const pod = await lookUpObject(parts, pods, attributes.namespace, attributes.name)
     if (fieldOf(pod?.['spec'], 'nodeName') === node) return undefined
     return `node ${node} can only evict pods with spec.nodeName set to itself`
   }
   const uid = object.metadata.ownerReferences?.[0]?.uid
-  const own = await findObject(parts, nodes, '', node)
+  const own = await lookUpObject(parts, nodes, '', node)
   if (!own) return `node ${JSON.stringify(node)} not found`
   if (own.metadata.uid === uid) return undefined
   return `node ${node} UID mismatch: expected ${uid ?? ''} got ${own.metadata.uid}`

@@ -14,7 +14,7 @@ import { csiDrivers } from '../../lib/api/storage/csi-driver.ts'
 import type { Volume } from '../../lib/api/types.ts'
 import type { Authorizer } from '../authz/authorizer.ts'
 import { claimNames } from '../authz/pod-references.ts'
-import { findObject, type Lookup } from './lookup.ts'
+import { lookUpObject, type Lookup } from './lookup.ts'
 import type { Attributes } from './plugin.ts'
 
 export interface NodeTokenParts extends Lookup {
@@ -34,7 +34,7 @@ export async function tokenProblem(
   if (reference?.apiVersion !== 'v1' || reference.kind !== 'Pod' || !reference.name)
     return 'node requested token not bound to a pod'
   if (!reference.uid) return 'node requested token with a pod binding without a uid'
-  const pod = await findObject(parts, pods, attributes.namespace, reference.name)
+  const pod = await lookUpObject(parts, pods, attributes.namespace, reference.name)
   if (!pod) return `pod ${JSON.stringify(reference.name)} not found`
   if (reference.uid !== pod.metadata.uid)
     return `the UID in the bound object reference (${reference.uid}) does not match the UID in record. The object might have been deleted and then recreated`
@@ -77,7 +77,7 @@ async function usesAudience(parts: NodeTokenParts, pod: Pod, audience: string): 
   if (isProjected) return true
   for (const volume of volumes) {
     const driver = await driverOf(parts, pod, volume)
-    const found = driver && (await findObject(parts, csiDrivers, '', driver))
+    const found = driver && (await lookUpObject(parts, csiDrivers, '', driver))
     const wanted = found ? (found.spec.tokenRequests ?? []) : []
     if (wanted.some((token) => token.audience === audience)) return true
   }
@@ -90,8 +90,8 @@ async function driverOf(parts: Lookup, pod: Pod, volume: Volume): Promise<string
   const { name, namespace } = pod.metadata
   const [claimName] = claimNames(name, { containers: [], volumes: [volume] })
   if (claimName === undefined) return undefined
-  const claim = await findObject(parts, persistentVolumeClaims, namespace, claimName)
+  const claim = await lookUpObject(parts, persistentVolumeClaims, namespace, claimName)
   const volumeName = claim && claim.spec.volumeName
-  const found = volumeName ? await findObject(parts, persistentVolumes, '', volumeName) : undefined
+  const found = volumeName ? await lookUpObject(parts, persistentVolumes, '', volumeName) : undefined
   return found && found.spec.csi?.driver
 }

@@ -16,7 +16,7 @@ import type { ParamKind } from '../../lib/api/types.ts'
 import { mastersGroup } from '../authn/user.ts'
 import type { Authorizer } from '../authz/authorizer.ts'
 import type { KindRegistry } from '../kind-registry.ts'
-import { findObject, type Lookup } from './lookup.ts'
+import { lookUpObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isRequestFor } from './plugin.ts'
 
 export interface ParameterAccessParts extends Lookup {
@@ -67,7 +67,7 @@ async function checkBinding(
   const policies = attributes.kind.kind.startsWith('Mutating')
     ? mutatingAdmissionPolicies
     : validatingAdmissionPolicies
-  const policy = await findObject<AdmissionPolicy>(parts, policies, '', policyName)
+  const policy = await lookUpObject<AdmissionPolicy>(parts, policies, '', policyName)
   const paramKind = policy?.spec?.paramKind
   const { name = '', namespace = '' } = paramRef
   const verb = name === '' ? 'list' : 'get'

@@ -12,7 +12,7 @@ import {
 import { forbidden } from '../../lib/api/meta/status.ts'
 import { storageClasses } from '../../lib/api/storage/storage-class.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
-import { findObject, type Lookup } from './lookup.ts'
+import { lookUpObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, isCore } from './plugin.ts'
 
 export function persistentVolumeClaimResize(lookup: Lookup): AdmissionPlugin {
@@ -28,7 +28,7 @@ export function persistentVolumeClaimResize(lookup: Lookup): AdmissionPlugin {
         throw forbidden(kind, name, 'Only bound persistent volume claims can be expanded')
       }
       const className = spec?.storageClassName ?? ''
-      const found = className === '' ? undefined : await findObject(lookup, storageClasses, '', className)
+      const found = className === '' ? undefined : await lookUpObject(lookup, storageClasses, '', className)
       if (found && found.allowVolumeExpansion === true) return
       const text =
         'only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize'

@@ -10,11 +10,11 @@ import { extend } from '../../lib/platform/collections/extend.ts'
 import type { User } from '../authn/user.ts'
 import type { Parents } from '../storage/parents.ts'
 
-export type Operation = 'CREATE' | 'UPDATE' | 'DELETE' | 'CONNECT'
+export type AdmissionOperation = 'CREATE' | 'UPDATE' | 'DELETE' | 'CONNECT'
 
 /** The request being admitted. */
 export interface Attributes<T = KubeObject> {
-  readonly operation: Operation
+  readonly operation: AdmissionOperation
   readonly kind: Kind
   /** '' for the main resource. */
   readonly subresource: string
@@ -82,7 +82,7 @@ export interface Admission {
 /** Starts timing one run of the plugins. Call the returned function after each plugin. */
 export type PluginTimer = (
   type: 'admit' | 'validate',
-  operation: Operation,
+  operation: AdmissionOperation,
 ) => (name: string, isRejected: boolean) => void
 
 /** Runs plugins in order. */

@@ -4,7 +4,7 @@
  */
 import { undeclaredFeatures } from '../../lib/api/core/declared-features.ts'
 import { nodes } from '../../lib/api/core/node.ts'
-import { parseResources, podRequests } from '../../lib/api/core/pod-resources.ts'
+import { parseResourceAmounts, podRequests } from '../../lib/api/core/pod-resources.ts'
 import type { Features } from '../../lib/api/features.ts'
 import { asKind } from '../../lib/api/meta/as-kind.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
@@ -12,7 +12,7 @@ import { toMilli, toWhole } from '../../lib/api/meta/quantity.ts'
 import { forbidden } from '../../lib/api/meta/status.ts'
 import type { Node, Pod } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import { findObject, type Lookup } from './lookup.ts'
+import { lookUpObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
 type Parts = Lookup & { readonly features: Features }
@@ -55,13 +55,13 @@ async function resizeIn(
   const pod = asKind('Pod', object)
   const previous = asKind('Pod', oldObject)
   if (!pod.spec?.nodeName || deepEqual(pod.spec, previous.spec)) return undefined
-  const node = await findObject(lookup, nodes, '', pod.spec.nodeName)
+  const node = await lookUpObject(lookup, nodes, '', pod.spec.nodeName)
   return node && { pod, previous, node }
 }
 
 function capacityProblem(pod: Pod, node: Node): string | undefined {
   const requests = podRequests(pod)
-  const allocatable = parseResources(node.status?.allocatable)
+  const allocatable = parseResourceAmounts(node.status?.allocatable)
   const shortages = (
     [
       ['cpu', toMilli],

@@ -4,7 +4,7 @@
  */
 import { nodes } from '../../lib/api/core/node.ts'
 import { valueAt } from '../../lib/api/meta/json.ts'
-import { findObject, type Lookup } from './lookup.ts'
+import { lookUpObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, isCore } from './plugin.ts'
 
 const copied = ['topology.kubernetes.io/region', 'topology.kubernetes.io/zone']
@@ -16,7 +16,7 @@ export function podTopologyLabels(lookup: Lookup): AdmissionPlugin {
       if (attributes.operation !== 'CREATE' || !isCore(attributes, 'pods')) return object
       const name = valueAt(object, object.kind === 'Binding' ? ['target', 'name'] : ['spec', 'nodeName'])
       const node =
-        typeof name === 'string' && name !== '' ? await findObject(lookup, nodes, '', name) : undefined
+        typeof name === 'string' && name !== '' ? await lookUpObject(lookup, nodes, '', name) : undefined
       const labels = Object.entries(node?.metadata.labels ?? {}).filter(([key]) => copied.includes(key))
       if (labels.length === 0) return object
       return {

@@ -10,7 +10,7 @@ import type { Persisted } from '../../lib/api/persisted.ts'
 import { priorityClasses } from '../../lib/api/scheduling/priority-class.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
 import type { PodSpec, PriorityClass } from '../../lib/api/types.ts'
-import { findObject, listObjectsOf, type Lookup } from './lookup.ts'
+import { lookUpObject, listObjectsOf, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
 interface Chosen {
@@ -76,7 +76,7 @@ async function withPriority(lookup: Lookup, attributes: Attributes, object: Kube
 }
 
 async function namedClass(lookup: Lookup, attributes: Attributes, name: string): Promise<Chosen> {
-  const found = await findObject(lookup, priorityClasses, '', name)
+  const found = await lookUpObject(lookup, priorityClasses, '', name)
   if (!found)
     throw forbidden(attributes.kind, attributes.name, `no PriorityClass with name ${name} was found`)
   return chosenOf(found)

@@ -20,7 +20,7 @@ import { mastersGroup } from '../authn/user.ts'
 import type { Authorizer } from '../authz/authorizer.ts'
 import type { RbacAuthorizer } from '../authz/rbac.ts'
 import { uncovered } from '../authz/cover.ts'
-import { findObject, type Lookup } from './lookup.ts'
+import { lookUpObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isRequestFor } from './plugin.ts'
 
 const rbacGroup = 'rbac.authorization.k8s.io'
@@ -91,7 +91,7 @@ async function checkBinding(parts: EscalationParts, attributes: Attributes<RoleB
   const isNamespaced = kind === 'Role'
   if (await isAuthorized(parts, attributes, 'bind', isNamespaced ? 'roles' : 'clusterroles', name)) return
   const target = isNamespaced ? roles : clusterRoles
-  const role = await findObject(parts, target, attributes.namespace, name)
+  const role = await lookUpObject(parts, target, attributes.namespace, name)
   if (!role) throw notFound(target, name)
   await confirmNoEscalation(parts, attributes, role.rules ?? [])
 }

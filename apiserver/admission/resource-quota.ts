@@ -7,7 +7,7 @@
  * `lib/api/core/quota/quota.ts`.
  * Source: k8s.io/apiserver pkg/admission/plugin/resourcequota.
  */
-import { chargeQuota, type Charge } from '../../lib/api/core/quota/quota.ts'
+import { chargeQuota, type QuotaCharge } from '../../lib/api/core/quota/quota.ts'
 import { resourceQuotas } from '../../lib/api/core/resource-quota.ts'
 import { asKind } from '../../lib/api/meta/as-kind.ts'
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
@@ -16,7 +16,7 @@ import { alreadyExists, conflict, forbidden } from '../../lib/api/meta/status.ts
 import type { KubeObject } from '../../lib/api/kind.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import { objectKey } from '../storage/keys.ts'
+import { storageKeyOf } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { listObjectsOf, type Lookup } from './lookup.ts'
 import type { AdmissionPlugin, Attributes } from './plugin.ts'
@@ -68,7 +68,7 @@ class KeyedMutex {
 }
 
 /** Returns the usage to charge, or undefined if quotas do not apply to the write. */
-function chargeOf(attributes: Attributes, nowMs: number): Charge | undefined {
+function chargeOf(attributes: Attributes, nowMs: number): QuotaCharge | undefined {
   const { operation, kind: subject, subresource, object, oldObject } = attributes
   if (object === undefined || !subject.namespaced || uncounted.has(subject.resource)) return undefined
   if (operation === 'CREATE' && subresource === '') return { subject, object, nowMs }
@@ -89,11 +89,11 @@ async function spendAll(
   lookup: Lookup,
   attributes: Attributes,
   names: readonly string[],
-  charge: Charge,
+  charge: QuotaCharge,
 ): Promise<void> {
   const found: { readonly name: string; readonly stored: StoredObject }[] = []
   for (const name of names) {
-    const stored = await lookup.storage.get(objectKey(kind, attributes.namespace, name))
+    const stored = await lookup.storage.get(storageKeyOf(kind, attributes.namespace, name))
     if (stored === undefined) continue
     charged(attributes, stored, charge)
     found.push({ name, stored })
@@ -102,7 +102,7 @@ async function spendAll(
   // Refuse a create of an existing object before charging it. The write would fail later, and its charge
   // would block other writes until the quota controller recounts the usage.
   const { operation, kind: subject, namespace, name: own } = attributes
-  if (operation === 'CREATE' && (await lookup.storage.get(objectKey(subject, namespace, own))))
+  if (operation === 'CREATE' && (await lookup.storage.get(storageKeyOf(subject, namespace, own))))
     throw alreadyExists(subject, own)
   // For the same reason, first confirm that the CRD's schema is current. If it is outdated, the request is
   // served again and would be charged twice.
@@ -113,12 +113,12 @@ async function spendAll(
 interface Spending {
   readonly name: string
   readonly stored: StoredObject
-  readonly charge: Charge
+  readonly charge: QuotaCharge
 }
 
 async function spend(lookup: Lookup, attributes: Attributes, spending: Spending): Promise<void> {
   const { name, charge } = spending
-  const key = objectKey(kind, attributes.namespace, name)
+  const key = storageKeyOf(kind, attributes.namespace, name)
   let stored: StoredObject | undefined = spending.stored
   for (let race = 0; race < conflictsMax; race += 1) {
     const next = stored && charged(attributes, stored, charge)
@@ -134,7 +134,7 @@ async function spend(lookup: Lookup, attributes: Attributes, spending: Spending)
 }
 
 /** Returns the quota with the usage added, or undefined if it is unchanged. @throws ApiError 403 */
-function charged(attributes: Attributes, stored: StoredObject, charge: Charge): KubeObject | undefined {
+function charged(attributes: Attributes, stored: StoredObject, charge: QuotaCharge): KubeObject | undefined {
   const quota = asKind('ResourceQuota', stored.object())
   const result = chargeQuota(quota, charge)
   sometimes('admission: a quota refuses a write', result.outcome === 'refused')

@@ -8,7 +8,7 @@ import { deepEqual, fieldOf } from '../../lib/api/meta/json.ts'
 import { forbidden } from '../../lib/api/meta/status.ts'
 import { runtimeClasses } from '../../lib/api/node/runtime-class.ts'
 import type { PodSpec, RuntimeClass } from '../../lib/api/types.ts'
-import { findObject, type Lookup } from './lookup.ts'
+import { lookUpObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
 const overheadMismatch = "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead"
@@ -41,7 +41,7 @@ function newPodSpec(attributes: Attributes, object: KubeObject | undefined): Pod
 }
 
 async function classOf(lookup: Lookup, attributes: Attributes, name: string): Promise<RuntimeClass> {
-  const found = await findObject(lookup, runtimeClasses, '', name)
+  const found = await lookUpObject(lookup, runtimeClasses, '', name)
   if (found) return found
   throw forbidden(
     attributes.kind,

@@ -12,8 +12,8 @@ import { nameSuffix } from '../../lib/api/meta/names.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
 import type { Container, Pod, PodSpec, ServiceAccount, Volume } from '../../lib/api/types.ts'
 import { type Clock, sleep } from '../../lib/platform/clock.ts'
-import { type Names, secretNames } from '../authz/pod-references.ts'
-import { findObject, type Lookup } from './lookup.ts'
+import { type ReferencedNames, secretNames } from '../authz/pod-references.ts'
+import { lookUpObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
 const defaultAccount = 'default'
@@ -73,9 +73,9 @@ async function mountProblem(
 ): Promise<string | undefined> {
   const name = spec?.serviceAccountName ?? ''
   const account =
-    name === '' ? undefined : await findObject(parts, serviceAccounts, attributes.namespace, name)
+    name === '' ? undefined : await lookUpObject(parts, serviceAccounts, attributes.namespace, name)
   if (!spec || account?.metadata.annotations?.[mountableAnnotation] !== 'true') return undefined
-  const unlisted = (used: Names, listed: readonly { readonly name?: string | undefined }[] = []) =>
+  const unlisted = (used: ReferencedNames, listed: readonly { readonly name?: string | undefined }[] = []) =>
     used.find((secret) => secret && !listed.some((own) => own.name === secret))
   const pulls = (spec.imagePullSecrets ?? []).map((secret) => secret.name)
   const other =
@@ -114,7 +114,7 @@ async function findAccount(
   const looks = name === defaultAccount ? lookupAttemptsMax : 1
   for (let look = 0; look < looks; look += 1) {
     if (look > 0) await sleep(parts.clock, lookupIntervalMs)
-    const found = await findObject(parts, serviceAccounts, attributes.namespace, name)
+    const found = await lookUpObject(parts, serviceAccounts, attributes.namespace, name)
     if (found) return found
   }
   throw forbidden(

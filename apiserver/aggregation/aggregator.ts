@@ -10,7 +10,7 @@ import { apiServices } from '../../lib/api/apiregistration/api-service.ts'
 import { asKind } from '../../lib/api/meta/as-kind.ts'
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
 import { isConflict, isNotFound, serviceUnavailable } from '../../lib/api/meta/status.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 import type { APIResourceList } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { pollingClock, sleep, withDeadline } from '../../lib/platform/clock.ts'
@@ -24,10 +24,10 @@ import {
   type HttpUpgrade,
   type TlsIdentity,
 } from '../../lib/platform/network.ts'
-import type { Counter } from '../../lib/platform/metrics.ts'
+import type { MetricCounter } from '../../lib/platform/metrics.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'
-import type { Exchange } from '../pipeline/exchange.ts'
+import type { RequestExchange } from '../pipeline/exchange.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import type { RegistryParts } from '../registry/registry-parts.ts'
 import { updateObject } from '../registry/update.ts'
@@ -38,9 +38,9 @@ import { proxyResponseHeaders, proxyRequestHeaders } from '../forwarded-headers.
 import {
   apiOfPath,
   availability,
-  type CheckResult,
+  type AvailabilityResult,
   parseOpenApi,
-  parseResources,
+  parseApiResourceList,
   type RemoteApi,
   type RemoteOpenApi,
   remoteApiOf,
@@ -86,7 +86,7 @@ export class Aggregator {
   readonly #parts: AggregatorParts
   /** Keyed by `group/version`. */
   readonly #known = new Map<string, ApiState>()
-  readonly #outages: Counter
+  readonly #outages: MetricCounter
   /** The store revision of `#known`. `catchUp` can move it ahead of the watch cache's revision. */
   #revision = 0
   #cacheRevision = 0
@@ -160,7 +160,7 @@ export class Aggregator {
   }
 
   /** Proxies a request and streams the response. @throws ApiError 503 if the server is unreachable */
-  async serve(exchange: Exchange, api: RemoteApi): Promise<HttpResponse> {
+  async serve(exchange: RequestExchange, api: RemoteApi): Promise<HttpResponse> {
     const { http, user, signal } = exchange
     const { client, address } = await this.#reach(api)
     const body = await readBody(http.body)
@@ -183,7 +183,7 @@ export class Aggregator {
   }
 
   /** Proxies a connection upgrade. @throws ApiError 503 */
-  async serveUpgrade(exchange: Exchange, api: RemoteApi): Promise<HttpResponse | HttpUpgrade> {
+  async serveUpgrade(exchange: RequestExchange, api: RemoteApi): Promise<HttpResponse | HttpUpgrade> {
     const { http, user, signal } = exchange
     const { client, address } = await this.#reach(api)
     try {
@@ -296,14 +296,14 @@ export class Aggregator {
   }
 
   /** Fetches the group version's discovery document. Rejects only if the signal aborts. */
-  async #fetchDiscovery(known: ApiState, signal: AbortSignal): Promise<CheckResult> {
+  async #fetchDiscovery(known: ApiState, signal: AbortSignal): Promise<AvailabilityResult> {
     const { api } = known
     const urlOf = (address: Address) => `https://${formatAddress(address)}/apis/${api.group}/${api.version}`
     const tried: Address[] = []
     const attempt = async (count: number): Promise<APIResourceList> => {
       for (let left = count; left > 0; left -= 1) tried.push(await this.#parts.resolve(api.service, tried))
       const requests = tried.slice(-count).map((each) => this.#get(known, urlOf(each), signal))
-      return await Promise.any(requests.map((body) => body.then(parseResources)))
+      return await Promise.any(requests.map((body) => body.then(parseApiResourceList)))
     }
     try {
       // Send one request, and further ones only if it fails for an API that was healthy. An API that is known
@@ -351,8 +351,8 @@ export class Aggregator {
     )
   }
 
-  async #report(name: string, checkResult: CheckResult): Promise<void> {
-    const now = formatTime(this.#parts.platform.clock.wallMs())
+  async #report(name: string, checkResult: AvailabilityResult): Promise<void> {
+    const now = formatApiTime(this.#parts.platform.clock.wallMs())
     const scope = ownScope(kind, { subresource: 'status' })
     try {
       await updateObject(this.#parts.registry, scope, name, {

@@ -56,7 +56,7 @@ export function serverNameOf({ service }: RemoteApi): string {
  * Validates a discovery response, so that one faulty server cannot break discovery for all clients.
  * @throws Error if it is malformed
  */
-export function parseResources(text: string): APIResourceList {
+export function parseApiResourceList(text: string): APIResourceList {
   const list: unknown = JSON.parse(text)
   const resources = fieldOf(list, 'resources')
   const isValid =
@@ -88,14 +88,14 @@ export function parseOpenApi({ group, version }: RemoteApi, text: string): Remot
 }
 
 /** The result of an availability check. */
-export type CheckResult =
+export type AvailabilityResult =
   | { readonly isAvailable: true }
   | { readonly isAvailable: false; readonly reason: string; readonly message: string }
 
 /** Computes the status for a check result. Returns the same reference if nothing changed. */
 export function availability(
   status: APIService['status'],
-  checkResult: CheckResult,
+  checkResult: AvailabilityResult,
   now: string,
 ): APIService['status'] {
   const wanted = checkResult.isAvailable

@@ -6,7 +6,7 @@ import type { User } from '../authn/user.ts'
 import { parseRequestInfo } from '../pipeline/request-info.ts'
 import { type Body, ServerWorld } from '../server.fixture.ts'
 import { createLogSink } from './log-sink.ts'
-import { evaluatePolicy, parseAuditPolicy } from './policy.ts'
+import { evaluateAuditPolicy, parseAuditPolicy } from './policy.ts'
 
 const head = 'apiVersion: audit.k8s.io/v1\nkind: Policy\n'
 
@@ -30,9 +30,9 @@ rules:
   ]
   for (const [name, request, level] of rows) {
     const [method = '', url = ''] = request.split(' ')
-    t.equal(evaluatePolicy(policy, parseRequestInfo(method, url), user(name)).level, level, request)
+    t.equal(evaluateAuditPolicy(policy, parseRequestInfo(method, url), user(name)).level, level, request)
   }
-  const secret = evaluatePolicy(policy, parseRequestInfo('GET', '/api/v1/secrets'), user('jane'))
+  const secret = evaluateAuditPolicy(policy, parseRequestInfo('GET', '/api/v1/secrets'), user('jane'))
   t.match(secret, { omitStages: ['RequestReceived'], omitManagedFields: true })
   t.end()
 })

@@ -22,9 +22,9 @@ import { isLongRunning } from '../pipeline/long-running.ts'
 import type { RequestInfo } from '../pipeline/request-info.ts'
 import {
   type AuditPolicy,
-  evaluatePolicy,
-  levels,
-  type Stage,
+  evaluateAuditPolicy,
+  auditLevels,
+  type AuditStage,
   type AuditDecision,
   withoutManagedFields,
 } from './policy.ts'
@@ -74,7 +74,7 @@ export class Auditor {
 
   /** Starts auditing a request. Returns undefined if the policy excludes it. */
   begin(request: Audited): AuditRecord | undefined {
-    const decision = evaluatePolicy(this.#parts.policy, request.info, request.user)
+    const decision = evaluateAuditPolicy(this.#parts.policy, request.info, request.user)
     if (decision.level === 'None') return undefined
     return new AuditRecord(request, decision, this.#parts.clock, (event) => {
       this.#events.add(1)
@@ -129,11 +129,11 @@ export class AuditRecord {
     return followBody(response, { onEnd: () => this.#log('ResponseComplete', { responseStatus }) })
   }
 
-  #wants(level: (typeof levels)[number]): boolean {
-    return levels.indexOf(this.#decision.level) >= levels.indexOf(level)
+  #wants(level: (typeof auditLevels)[number]): boolean {
+    return auditLevels.indexOf(this.#decision.level) >= auditLevels.indexOf(level)
   }
 
-  #log(stage: Stage, more: Readonly<Record<string, unknown>>): void {
+  #log(stage: AuditStage, more: Readonly<Record<string, unknown>>): void {
     if (this.#decision.omitStages.includes(stage)) return
     const { http, info, auditId, user } = this.#request
     const { user: impersonated, constraint } = this.#impersonation ?? {}

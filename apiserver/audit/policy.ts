@@ -9,11 +9,11 @@ import type { RequestInfo } from '../pipeline/request-info.ts'
 import { urlMatches } from '../authz/rbac.ts'
 
 /** In order of increasing detail. */
-export const levels = ['None', 'Metadata', 'Request', 'RequestResponse'] as const
-export type Level = (typeof levels)[number]
+export const auditLevels = ['None', 'Metadata', 'Request', 'RequestResponse'] as const
+export type AuditLevel = (typeof auditLevels)[number]
 
-export const stages = ['RequestReceived', 'ResponseStarted', 'ResponseComplete', 'Panic'] as const
-export type Stage = (typeof stages)[number]
+export const auditStages = ['RequestReceived', 'ResponseStarted', 'ResponseComplete', 'Panic'] as const
+export type AuditStage = (typeof auditStages)[number]
 
 interface GroupResources {
   readonly group: string
@@ -22,14 +22,14 @@ interface GroupResources {
 }
 
 interface Rule {
-  readonly level: Level
+  readonly level: AuditLevel
   readonly users: readonly string[]
   readonly userGroups: readonly string[]
   readonly verbs: readonly string[]
   readonly resources: readonly GroupResources[]
   readonly namespaces: readonly string[]
   readonly nonResourceURLs: readonly string[]
-  readonly omitStages: readonly Stage[]
+  readonly omitStages: readonly AuditStage[]
   readonly omitManagedFields: boolean
 }
 
@@ -39,8 +39,8 @@ export interface AuditPolicy {
 
 /** The audit settings for one request. */
 export interface AuditDecision {
-  readonly level: Level
-  readonly omitStages: readonly Stage[]
+  readonly level: AuditLevel
+  readonly omitStages: readonly AuditStage[]
   readonly omitManagedFields: boolean
 }
 
@@ -55,7 +55,7 @@ export function parseAuditPolicy(text: string): AuditPolicy {
     throw new Error('expected apiVersion audit.k8s.io/v1 and kind Policy')
   const rules = fieldOf(value, 'rules')
   if (!isArray(rules) || rules.length === 0) throw new Error('loaded illegal policy with 0 rules')
-  const omitStages = memberList(value, 'omitStages', stages, '')
+  const omitStages = memberList(value, 'omitStages', auditStages, '')
   const omitManagedFields = fieldOf(value, 'omitManagedFields') === true
   return {
     rules: rules.map((rule, at) => parseRule(rule, `rules[${at}]`, { omitStages, omitManagedFields })),
@@ -63,8 +63,8 @@ export function parseAuditPolicy(text: string): AuditPolicy {
 }
 
 function parseRule(rule: unknown, at: string, all: Pick<Rule, 'omitStages' | 'omitManagedFields'>): Rule {
-  const level = levels.find((known) => known === fieldOf(rule, 'level'))
-  if (level === undefined) throw new Error(`${at}.level must be one of ${levels.join(', ')}`)
+  const level = auditLevels.find((known) => known === fieldOf(rule, 'level'))
+  if (level === undefined) throw new Error(`${at}.level must be one of ${auditLevels.join(', ')}`)
   const parsed: Rule = {
     level,
     users: texts(rule, 'users'),
@@ -77,7 +77,7 @@ function parseRule(rule: unknown, at: string, all: Pick<Rule, 'omitStages' | 'om
       resources: texts(one, 'resources'),
       resourceNames: texts(one, 'resourceNames'),
     })),
-    omitStages: [...memberList(rule, 'omitStages', stages, `${at}.`), ...all.omitStages],
+    omitStages: [...memberList(rule, 'omitStages', auditStages, `${at}.`), ...all.omitStages],
     omitManagedFields: (fieldOf(rule, 'omitManagedFields') ?? all.omitManagedFields) === true,
   }
   const isAboutResources = parsed.resources.length + parsed.namespaces.length > 0
@@ -109,7 +109,7 @@ function memberList<T extends string>(
 }
 
 /** Returns the audit settings for a request. A request that matches no rule is not audited. */
-export function evaluatePolicy(
+export function evaluateAuditPolicy(
   { rules }: AuditPolicy,
   info: RequestInfo,
   user: User | undefined,

@@ -8,7 +8,7 @@ import { stringifyJson } from '../../lib/api/meta/json-text.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { type Clock, sleep, type Timer, withDeadline } from '../../lib/platform/clock.ts'
 import type { Log } from '../../lib/platform/log.ts'
-import type { Counter, Metrics } from '../../lib/platform/metrics.ts'
+import type { MetricCounter, Metrics } from '../../lib/platform/metrics.ts'
 import type { HttpClient, Network } from '../../lib/platform/network.ts'
 import type { WebhookConfig } from '../webhook.ts'
 import type { AuditEvent, AuditSink } from './audit.ts'
@@ -39,7 +39,7 @@ export class WebhookSink implements AuditSink {
   readonly #parts: WebhookSinkParts
   readonly #options: AuditWebhookOptions
   readonly #http: HttpClient
-  readonly #dropped: Counter
+  readonly #dropped: MetricCounter
   #waiting: AuditEvent[] = []
   #timer: Timer | undefined
   #sending: Promise<void> | undefined

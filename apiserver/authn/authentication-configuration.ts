@@ -4,8 +4,8 @@
  * so that no security setting is silently ignored.
  * Source: k8s.io/apiserver pkg/apis/apiserver/validation.
  */
-import { listAt, objectAt, textAt } from '../../lib/api/meta/file-fields.ts'
-import { configurationOf } from '../configuration-file.ts'
+import { listAt, objectAt, fileTextAt } from '../../lib/api/meta/file-fields.ts'
+import { parseConfigurationFile } from '../configuration-file.ts'
 import type { ClaimMappings, ClaimRule, ClaimSource } from './claims.ts'
 import type { IssuerConfig } from './oidc-tokens.ts'
 
@@ -25,7 +25,7 @@ export function parseAuthenticationConfiguration(
   text: string,
   ownIssuer: string,
 ): AuthenticationConfiguration {
-  const root = configurationOf(text, 'AuthenticationConfiguration', ['jwt', 'anonymous'])
+  const root = parseConfigurationFile(text, 'AuthenticationConfiguration', ['jwt', 'anonymous'])
   const issuers = listAt(root['jwt'], 'jwt').map((item, index) => issuerAt(item, `jwt[${index}]`, ownIssuer))
   if (issuers.length > issuersMax) throw new Error(`jwt: at most ${issuersMax} issuers`)
   const urls = issuers.flatMap(({ issuer }) => [issuer.url, issuer.discoveryURL].filter(Boolean))
@@ -38,7 +38,7 @@ export function parseAuthenticationConfiguration(
 function anonymousAt(value: unknown): 'all' | readonly string[] {
   const { enabled, conditions } = objectAt(value, 'anonymous', ['enabled', 'conditions'])
   const paths = listAt(conditions, 'anonymous.conditions').map((item, index) =>
-    textAt(
+    fileTextAt(
       objectAt(item, `anonymous.conditions[${index}]`, ['path'])['path'],
       `anonymous.conditions[${index}].path`,
     ),
@@ -81,7 +81,7 @@ function locationAt(value: unknown, at: string, ownIssuer: string): IssuerConfig
   const url = secureUrl(fields['url'], `${at}.url`)
   if (url === ownIssuer) throw new Error(`${at}.url: ${url} is the issuer of ServiceAccount tokens`)
   const audiences = listAt(fields['audiences'], `${at}.audiences`).map((item, index) =>
-    textAt(item, `${at}.audiences[${index}]`),
+    fileTextAt(item, `${at}.audiences[${index}]`),
   )
   if (audiences.length === 0) throw new Error(`${at}.audiences: at least one is required`)
   const policy = fields['audienceMatchPolicy'] ?? ''
@@ -94,7 +94,7 @@ function locationAt(value: unknown, at: string, ownIssuer: string): IssuerConfig
     ...(fields['discoveryURL'] === undefined
       ? {}
       : { discoveryURL: secureUrl(fields['discoveryURL'], `${at}.discoveryURL`) }),
-    ...(ca === undefined ? {} : { certificateAuthority: textAt(ca, `${at}.certificateAuthority`) }),
+    ...(ca === undefined ? {} : { certificateAuthority: fileTextAt(ca, `${at}.certificateAuthority`) }),
   }
 }
 
@@ -103,12 +103,12 @@ function mappingsAt(value: unknown, at: string): ClaimMappings {
   const extra = listAt(fields['extra'], `${at}.extra`).map((item, index) => {
     const fieldPath = `${at}.extra[${index}]`
     const { key, valueExpression } = objectAt(item, fieldPath, ['key', 'valueExpression'])
-    const name = textAt(key, `${fieldPath}.key`)
+    const name = fileTextAt(key, `${fieldPath}.key`)
     if (!/^[a-z0-9.-]+\.[a-z0-9.-]+\/[a-z0-9._~-]+$/.test(name) || /(^|\.)(kubernetes|k8s)\.io\//.test(name))
       throw new Error(
         `${fieldPath}.key: must be a lower-case path prefixed with your own domain, such as example.com/role`,
       )
-    return { key: name, valueExpression: textAt(valueExpression, `${fieldPath}.valueExpression`) }
+    return { key: name, valueExpression: fileTextAt(valueExpression, `${fieldPath}.valueExpression`) }
   })
   const source = (field: string, hasPrefix: boolean) =>
     fields[field] === undefined ? undefined : sourceAt(fields[field], `${at}.${field}`, hasPrefix)
@@ -124,11 +124,11 @@ function sourceAt(value: unknown, at: string, hasPrefix: boolean): ClaimSource |
   if (claim && expression) throw new Error(`${at}: claim and expression can't both be set`)
   if (expression) {
     if (prefix !== undefined) throw new Error(`${at}.prefix: can't be set with an expression`)
-    return { expression: textAt(expression, `${at}.expression`) }
+    return { expression: fileTextAt(expression, `${at}.expression`) }
   }
   if (hasPrefix && typeof prefix !== 'string')
     throw new Error(`${at}.prefix: is required with a claim; "" for none`)
-  return { claim: textAt(claim, `${at}.claim`), ...(typeof prefix === 'string' ? { prefix } : {}) }
+  return { claim: fileTextAt(claim, `${at}.claim`), ...(typeof prefix === 'string' ? { prefix } : {}) }
 }
 
 function ruleAt(value: unknown, at: string, allowed: readonly string[]): ClaimRule {
@@ -138,11 +138,11 @@ function ruleAt(value: unknown, at: string, allowed: readonly string[]): ClaimRu
       `${at}: ${allowed.includes('claim') ? 'exactly one of claim and expression' : 'expression'} is required`,
     )
   const given = Object.entries(fields).filter(([, text]) => text !== undefined)
-  return Object.fromEntries(given.map(([field, text]) => [field, textAt(text, `${at}.${field}`, true)]))
+  return Object.fromEntries(given.map(([field, text]) => [field, fileTextAt(text, `${at}.${field}`, true)]))
 }
 
 function secureUrl(value: unknown, at: string): string {
-  const url = textAt(value, at)
+  const url = fileTextAt(value, at)
   if (!/^https:\/\/[^/?#@\s]+(\/[^?#\s]*)?$/.test(url))
     throw new Error(`${at}: must be an https URL without user, query and fragment, found ${url}`)
   return url

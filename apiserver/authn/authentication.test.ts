@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type CallOptions, ServerWorld } from '../server.fixture.ts'
+import { type TestCallOptions, ServerWorld } from '../server.fixture.ts'
 import type { AuthenticationOptions } from './catalog.ts'
 import { parseTokenFile } from './opaque-tokens.ts'
 import { webSocketToken } from './web-socket-token.ts'
@@ -12,7 +12,7 @@ async function started(authentication: AuthenticationOptions): Promise<ServerWor
 }
 
 /** Returns the authenticated identity as `name (groups)`, or the HTTP status on failure. */
-async function identify(world: ServerWorld, options: CallOptions): Promise<string | number> {
+async function identify(world: ServerWorld, options: TestCallOptions): Promise<string | number> {
   const review = { apiVersion: 'authentication.k8s.io/v1', kind: 'SelfSubjectReview' }
   const response = await world.call('POST', who, review, options)
   const info = response.json['status']?.['userInfo']
@@ -20,7 +20,7 @@ async function identify(world: ServerWorld, options: CallOptions): Promise<strin
   return `${String(info?.['username'])} (${Object.values(info?.['groups'] ?? {}).join(' ')})`
 }
 
-function bearer(token: string): CallOptions {
+function bearer(token: string): TestCallOptions {
   return { user: '', headers: { authorization: `Bearer ${token}` } }
 }
 
@@ -96,7 +96,7 @@ void t.test('front proxy headers are trusted only with a front proxy certificate
     },
   })
   const headers = { 'x-remote-user': 'joe', 'x-remote-group': ['devs', 'x,system:masters'] }
-  const as = (user: string, ca?: string): CallOptions => ({
+  const as = (user: string, ca?: string): TestCallOptions => ({
     user,
     headers,
     ...(ca ? { ca } : {}),

@@ -3,7 +3,7 @@ import { nodes } from '../../lib/api/core/node.ts'
 import { pods } from '../../lib/api/core/pod.ts'
 import { secrets } from '../../lib/api/core/secret.ts'
 import { serviceAccounts } from '../../lib/api/core/service-account.ts'
-import { objectKey } from '../storage/keys.ts'
+import { storageKeyOf } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import type { BoundObjects } from './service-account-tokens.ts'
 
@@ -14,7 +14,7 @@ export function storedBoundObjects(storage: ObjectStorage): BoundObjects {
   return {
     async get(kind, namespace, name) {
       if (name === '') return undefined
-      const stored = await storage.get(objectKey(kinds[kind], namespace, name))
+      const stored = await storage.get(storageKeyOf(kinds[kind], namespace, name))
       return stored?.object()
     },
   }

@@ -8,7 +8,13 @@ import { Webhook, type WebhookConfig } from '../webhook.ts'
 import type { AuthenticatorParts, TokenAuthenticator } from './authenticator.ts'
 import { type OidcTokens, oidcTokens, type IssuerConfig } from './oidc-tokens.ts'
 import { FrontProxy, type FrontProxyConfig } from './front-proxy.ts'
-import { bootstrapTokens, fileTokens, forApiServer, parseTokenFile, unionOf } from './opaque-tokens.ts'
+import {
+  bootstrapTokens,
+  fileTokens,
+  forApiServer,
+  parseTokenFile,
+  unionAuthenticator,
+} from './opaque-tokens.ts'
 import { webhookTokens } from './webhook-tokens.ts'
 
 /** Client certificates and ServiceAccount tokens are always enabled. Must be serializable. */
@@ -53,7 +59,7 @@ export function createAuthentication(
     webhook?.close()
   })
   return {
-    tokens: unionOf([
+    tokens: unionAuthenticator([
       ...(tokenFile === undefined ? [] : [own(fileTokens(parts.crypto, parseTokenFile(tokenFile)))]),
       parts.serviceAccounts,
       ...(hasBootstrapTokens === true ? [own(bootstrapTokens(parts))] : []),

@@ -3,10 +3,10 @@
  * rules.
  * Source: k8s.io/apiserver plugin/pkg/authenticator/token/oidc; AuthenticationConfiguration (KEP-3331).
  */
-import { compile, type Program } from '../../lib/api/cel/program.ts'
+import { compile, type CelProgram } from '../../lib/api/cel/program.ts'
 import { bool, type CelType, dyn, listOf, mapOf, string } from '../../lib/api/cel/types.ts'
 import { CelList, type CelValue, fromJson } from '../../lib/api/cel/values.ts'
-import type { Claims } from '../../lib/platform/cryptography/jwt.ts'
+import type { JwtClaims } from '../../lib/platform/cryptography/jwt.ts'
 import type { User } from './user.ts'
 
 /** Either a claim name with a prefix for its value, or an expression. */
@@ -37,7 +37,7 @@ export interface ClaimConfig {
 }
 
 /** @throws Error if the claims do not map to a valid user */
-export type ReadUser = (claims: Claims) => User
+export type ReadUser = (claims: JwtClaims) => User
 
 const textTypes: readonly CelType[] = [string]
 const listTypes: readonly CelType[] = [string, listOf(string)]
@@ -71,7 +71,7 @@ export function compileClaims(config: ClaimConfig): ReadUser {
   }
 }
 
-type Validator = (value: Claims) => void
+type Validator = (value: JwtClaims) => void
 
 function claimRule(rule: ClaimRule): Validator {
   const { claim, requiredValue = '' } = rule
@@ -92,16 +92,20 @@ function expressionRule({ expression = '', message }: ClaimRule, variable: 'clai
   }
 }
 
-function compileWithVariable(expression: string, variable: string, resultTypes: readonly CelType[]): Program {
+function compileWithVariable(
+  expression: string,
+  variable: string,
+  resultTypes: readonly CelType[],
+): CelProgram {
   return compile(expression, { variables: new Map([[variable, mapOf(string, dyn)]]), resultTypes })
 }
 
-function evaluate(program: Program, variable: string, value: Claims): CelValue {
+function evaluate(program: CelProgram, variable: string, value: JwtClaims): CelValue {
   return program.evaluate(new Map([[variable, fromJson(value, mapOf(string, dyn))]]))
 }
 
-type ReadText = (claims: Claims) => string
-type ReadList = (claims: Claims) => readonly string[]
+type ReadText = (claims: JwtClaims) => string
+type ReadList = (claims: JwtClaims) => readonly string[]
 
 /** An email address cannot be the username if the token marks it as unverified. */
 function nameReader(source: ClaimSource): ReadText {

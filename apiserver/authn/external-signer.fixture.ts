@@ -4,7 +4,7 @@ import { signJwt } from '../../lib/platform/cryptography/jwt.ts'
 import type { Listener } from '../../lib/platform/network.ts'
 import { createTokenKey } from '../../lib/platform/node/token-key.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { decodeMessage, encodeMessage } from '../../lib/platform/encoding/protobuf/sparse.ts'
+import { decodeSparseMessage, encodeSparseMessage } from '../../lib/platform/encoding/protobuf/sparse.ts'
 import { signerMethods, signerService } from './external-signer.ts'
 
 export class TestSigner {
@@ -42,13 +42,13 @@ export class TestSigner {
 
   #respond(method: string, message: Uint8Array): Uint8Array {
     const { Sign, FetchKeys, Metadata } = signerMethods
-    if (method === 'Metadata') return encodeMessage(Metadata.response, { lifetimeSecondsMax: 7200 })
+    if (method === 'Metadata') return encodeSparseMessage(Metadata.response, { lifetimeSecondsMax: 7200 })
     if (method === 'FetchKeys') {
       this.fetchCount += 1
-      return encodeMessage(FetchKeys.response, { keys: this.keys, refreshSeconds: 1 })
+      return encodeSparseMessage(FetchKeys.response, { keys: this.keys, refreshSeconds: 1 })
     }
     const claims = JSON.parse(
-      Buffer.from(decodeMessage(Sign.request, message).claims ?? '', 'base64url').toString(),
+      Buffer.from(decodeSparseMessage(Sign.request, message).claims ?? '', 'base64url').toString(),
     )
     const { id: keyId = '', privateKey = '' } = this.keys[0] ?? {}
     const [header, , signature] = signJwt(
@@ -56,6 +56,6 @@ export class TestSigner {
       { method: 'RS256', privateKey, keyId },
       claims,
     ).split('.')
-    return encodeMessage(Sign.response, { header, signature })
+    return encodeSparseMessage(Sign.response, { header, signature })
   }
 }

@@ -6,12 +6,12 @@ import { internalError } from '../../lib/api/meta/status.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import type { GrpcChannel } from '../../lib/platform/grpc.ts'
-import { accountTokenMethods, type Claims, parseJwt } from '../../lib/platform/cryptography/jwt.ts'
+import { accountTokenMethods, type JwtClaims, parseJwt } from '../../lib/platform/cryptography/jwt.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { bytes, flag, int, text } from '../../lib/platform/encoding/protobuf/field.ts'
 import {
-  decodeMessage,
-  encodeMessage,
+  decodeSparseMessage,
+  encodeSparseMessage,
   type MessageOf,
   many,
 } from '../../lib/platform/encoding/protobuf/sparse.ts'
@@ -67,7 +67,7 @@ export class ExternalSigner implements TokenSigner {
     }
   }
 
-  async sign(claims: Claims): Promise<string> {
+  async sign(claims: JwtClaims): Promise<string> {
     const payload = Buffer.from(JSON.stringify(claims)).toString('base64url')
     const { header, signature } = await this.#call('Sign', { claims: payload })
     const token = `${header ?? ''}.${payload}.${signature ?? ''}`
@@ -124,10 +124,10 @@ export class ExternalSigner implements TokenSigner {
   ): Promise<MessageOf<(typeof signerMethods)[M]['response']>> {
     const { request, response } = signerMethods[method]
     try {
-      const reply = await this.#channel.unary(signerService + method, encodeMessage(request, fields), {
+      const reply = await this.#channel.unary(signerService + method, encodeSparseMessage(request, fields), {
         timeoutMs,
       })
-      return decodeMessage<(typeof signerMethods)[M]['response']>(response, reply)
+      return decodeSparseMessage<(typeof signerMethods)[M]['response']>(response, reply)
     } catch (error) {
       throw this.#error(messageOf(error))
     }

@@ -5,7 +5,7 @@
  * Source: k8s.io/apiserver pkg/authentication/request/headerrequest.
  */
 import type { PeerIdentity } from '../../lib/platform/network.ts'
-import { type RequestHeaders, valuesOf } from '../header-values.ts'
+import { type RequestHeaders, headerValuesOf } from '../header-values.ts'
 import type { User } from './user.ts'
 
 export interface FrontProxyConfig {
@@ -49,7 +49,7 @@ export class FrontProxy {
     return {
       name,
       uid: firstOf(request, uidHeaders),
-      groups: groupHeaders.flatMap((header) => valuesOf(request, header.toLowerCase())),
+      groups: groupHeaders.flatMap((header) => headerValuesOf(request, header.toLowerCase())),
       extra: this.#extraOf(request),
     }
   }
@@ -60,14 +60,14 @@ export class FrontProxy {
       const prefix = this.#config.extraHeaderPrefixes.find((one) => header.startsWith(one.toLowerCase()))
       if (prefix === undefined) continue
       const key = decoded(header.slice(prefix.length))
-      extra.set(key, [...(extra.get(key) ?? []), ...valuesOf(request, header)])
+      extra.set(key, [...(extra.get(key) ?? []), ...headerValuesOf(request, header)])
     }
     return Object.fromEntries(extra)
   }
 }
 
 function firstOf(request: RequestHeaders, names: readonly string[]): string {
-  return names.flatMap((name) => valuesOf(request, name.toLowerCase()))[0] ?? ''
+  return names.flatMap((name) => headerValuesOf(request, name.toLowerCase()))[0] ?? ''
 }
 
 /** Percent-decodes a key. A malformed key is returned unchanged. */

@@ -6,7 +6,7 @@
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import { type Crypto, type SignMethod, signMethods } from '../../lib/platform/crypto.ts'
-import { type Claims, type Jwt, parseJwt } from '../../lib/platform/cryptography/jwt.ts'
+import { type JwtClaims, type Jwt, parseJwt } from '../../lib/platform/cryptography/jwt.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import type { Network } from '../../lib/platform/network.ts'
 import { type ClaimConfig, compileClaims, type ReadUser } from './claims.ts'
@@ -101,7 +101,7 @@ class Issuer {
  * Checks the audience and validity period, but not the signature. Returns the reason for rejection, if any.
  */
 export function claimsProblem(
-  claims: Claims,
+  claims: JwtClaims,
   { issuer }: Pick<IssuerConfig, 'issuer'>,
   nowMs: number,
 ): string | undefined {

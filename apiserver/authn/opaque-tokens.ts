@@ -12,7 +12,7 @@ import { fieldOf } from '../../lib/api/meta/json.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
 import { type Clock, parseTime } from '../../lib/platform/clock.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
-import { objectKey } from '../storage/keys.ts'
+import { storageKeyOf } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import type { TokenAuthenticator } from './authenticator.ts'
 import type { User } from './user.ts'
@@ -32,7 +32,7 @@ export function forApiServer(
 }
 
 /** Tries each authenticator in order and returns the first success. */
-export function unionOf(authenticators: readonly TokenAuthenticator[]): TokenAuthenticator {
+export function unionAuthenticator(authenticators: readonly TokenAuthenticator[]): TokenAuthenticator {
   return {
     async authenticate(token, audiences) {
       for (const authenticator of authenticators) {
@@ -93,7 +93,7 @@ export function bootstrapTokens(parts: {
   return async (token) => {
     const [, id, secret] = bootstrapToken.exec(token) ?? []
     if (id === undefined || secret === undefined) return undefined
-    const key = objectKey(secrets, bootstrapNamespace, `bootstrap-token-${id}`)
+    const key = storageKeyOf(secrets, bootstrapNamespace, `bootstrap-token-${id}`)
     const stored = await parts.storage.get(key)
     if (!stored) return undefined
     const object = stored.object()

@@ -10,7 +10,7 @@ import type { KubeObject } from '../../lib/api/kind.ts'
 import { isObject } from '../../lib/api/meta/json.ts'
 import { type Clock, parseTime } from '../../lib/platform/clock.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
-import { accountTokenMethods, type Claims, parseJwt } from '../../lib/platform/cryptography/jwt.ts'
+import { accountTokenMethods, type JwtClaims, parseJwt } from '../../lib/platform/cryptography/jwt.ts'
 import { type Random, uuid } from '../../lib/platform/random.ts'
 import type { TokenAuthenticator, TokenResult } from './authenticator.ts'
 import type { TokenSigner } from './token-signer.ts'
@@ -99,7 +99,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     const bound = spec.bound && {
       [spec.bound.kind.toLowerCase()]: { name: spec.bound.name, uid: spec.bound.uid },
     }
-    const claims: Claims = {
+    const claims: JwtClaims = {
       aud: spec.audiences.length === 0 ? this.#keys.audiences : spec.audiences,
       exp: isExtended ? now + Math.min(extendedSeconds, secondsMax) : expires,
       iat: now,
@@ -182,7 +182,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
 
   /** A legacy token never expires, but is valid only while its Secret contains it. */
   async #verifyLegacy(
-    claims: Claims,
+    claims: JwtClaims,
     token: string,
     audiences: readonly string[],
   ): Promise<TokenResult | undefined> {
@@ -205,7 +205,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     return { user, audiences: shared }
   }
 
-  #isTimely(claims: Claims): boolean {
+  #isTimely(claims: JwtClaims): boolean {
     const now = this.#platform.clock.wallMs() / 1000
     const { exp, nbf } = claims
     return (
@@ -231,7 +231,7 @@ function boundTo(own: Readonly<Record<string, unknown>>) {
   return kind && { kind, reference: recordOf(own[kind.toLowerCase()]) }
 }
 
-function userOf(namespace: string, name: string, claims: Claims): User {
+function userOf(namespace: string, name: string, claims: JwtClaims): User {
   const own = recordOf(claims['kubernetes.io'])
   const pod = recordOf(own['pod'])
   const node = recordOf(own['node'])

@@ -1,6 +1,11 @@
 /** The interface that signs ServiceAccount tokens and provides the keys that verify them. */
 import type { Crypto } from '../../lib/platform/crypto.ts'
-import { accountTokenMethodOf, type Claims, keyIdOf, signJwt } from '../../lib/platform/cryptography/jwt.ts'
+import {
+  accountTokenMethodOf,
+  type JwtClaims,
+  keyIdOf,
+  signJwt,
+} from '../../lib/platform/cryptography/jwt.ts'
 import type { ServiceAccountKey } from '../config.ts'
 
 export interface VerificationKey {
@@ -13,7 +18,7 @@ export interface VerificationKey {
 
 export interface TokenSigner {
   /** @throws ApiError 500 */
-  sign(claims: Claims): Promise<string>
+  sign(claims: JwtClaims): Promise<string>
   /** `wantedId` is the key id in a token. If no known key has it, a signer may fetch its keys again. */
   keys(wantedId?: string): Promise<readonly VerificationKey[]>
   /** @throws ApiError 500 */

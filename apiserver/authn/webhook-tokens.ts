@@ -40,7 +40,7 @@ async function callWebhook(
   try {
     const apiVersion = `authentication.k8s.io/${webhook.version}`
     const status = await webhook.call({ apiVersion, kind: 'TokenReview', spec: { token, audiences } })
-    return verdictOf(status, audiences) ?? 'nobody'
+    return parseTokenReview(status, audiences) ?? 'nobody'
   } catch (error) {
     log.warn('failed calling token webhook', { error: messageOf(error) })
     return undefined
@@ -48,7 +48,7 @@ async function callWebhook(
 }
 
 /** Parses a TokenReview status. If it lists no audiences, all requested audiences are accepted. */
-export function verdictOf(status: unknown, requested: readonly string[]): TokenResult | undefined {
+export function parseTokenReview(status: unknown, requested: readonly string[]): TokenResult | undefined {
   const user = fieldOf(status, 'user')
   const name = fieldOf(user, 'username')
   if (fieldOf(status, 'authenticated') !== true || typeof name !== 'string' || name === '') return undefined

@@ -7,7 +7,7 @@
  *
  * Source: k8s.io/kubernetes pkg/auth/authorizer/abac, pkg/apis/abac/v1beta1.
  */
-import { objectAt, textAt } from '../../lib/api/meta/file-fields.ts'
+import { objectAt, fileTextAt } from '../../lib/api/meta/file-fields.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { AccessAttributes, Authorizer } from './authorizer.ts'
 
@@ -43,7 +43,7 @@ function policyOf(line: string, at: string): AbacPolicy {
     throw new Error(`${at}: expected a Policy of ${apiVersion}`)
   const spec = objectAt(policy['spec'], `${at}: spec`, [...textFields, 'readonly'])
   const [user = '', group = '', apiGroup = '', resource = '', namespace = '', nonResourcePath = ''] =
-    textFields.map((field) => textAt(spec[field] ?? '', `${at}: spec.${field}`, true))
+    textFields.map((field) => fileTextAt(spec[field] ?? '', `${at}: spec.${field}`, true))
   const isReadOnly = spec['readonly'] ?? false
   if (typeof isReadOnly !== 'boolean') throw new Error(`${at}: spec.readonly: must be true or false`)
   // `*` matches authenticated users only.

@@ -4,10 +4,10 @@
  * conditions.
  * Source: k8s.io/apiserver pkg/apis/apiserver/validation (KEP-3221).
  */
-import { durationAt, listAt, objectAt, textAt } from '../../lib/api/meta/file-fields.ts'
+import { durationAt, listAt, objectAt, fileTextAt } from '../../lib/api/meta/file-fields.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import { configurationOf } from '../configuration-file.ts'
-import { compileCondition, type WebhookRules } from './webhook-authorizer.ts'
+import { parseConfigurationFile } from '../configuration-file.ts'
+import { compileAuthorizerCondition, type WebhookRules } from './webhook-authorizer.ts'
 
 export const plainModes = ['Node', 'RBAC', 'AlwaysAllow', 'AlwaysDeny'] as const
 export type PlainMode = (typeof plainModes)[number]
@@ -26,12 +26,12 @@ const timeoutMsMax = 30_000
 
 /** @throws Error naming the invalid field */
 export function parseAuthorizationConfiguration(text: string): readonly ConfiguredAuthorizer[] {
-  const { authorizers } = configurationOf(text, 'AuthorizationConfiguration', ['authorizers'])
+  const { authorizers } = parseConfigurationFile(text, 'AuthorizationConfiguration', ['authorizers'])
   const names = new Set<string>()
   const list = listAt(authorizers, 'authorizers').map((item, index): ConfiguredAuthorizer => {
     const at = `authorizers[${index}]`
     const { type, name, webhook } = objectAt(item, at, ['type', 'name', 'webhook'])
-    const text = textAt(name, `${at}.name`)
+    const text = fileTextAt(name, `${at}.name`)
     if (names.has(text)) throw new Error(`${at}.name: ${text} is duplicated`)
     names.add(text)
     if (type === 'Webhook') return webhookAt(webhook, `${at}.webhook`)
@@ -68,12 +68,12 @@ function webhookAt(value: unknown, at: string): ConfiguredWebhook {
   if (timeoutMs > timeoutMsMax) throw new Error(`${at}.timeout: must be at most 30s`)
   const matchConditions = listAt(fields['matchConditions'], `${at}.matchConditions`).map((item, index) => {
     const fieldPath = `${at}.matchConditions[${index}]`
-    const expression = textAt(
+    const expression = fileTextAt(
       objectAt(item, fieldPath, ['expression'])['expression'],
       `${fieldPath}.expression`,
     )
     try {
-      compileCondition(expression)
+      compileAuthorizerCondition(expression)
     } catch (error) {
       throw new Error(`${fieldPath}.expression: ${messageOf(error)}`, { cause: error })
     }
@@ -95,7 +95,7 @@ function webhookAt(value: unknown, at: string): ConfiguredWebhook {
 function kubeconfigAt(value: unknown, at: string): string {
   const { type, kubeConfigFile } = objectAt(value, at, ['type', 'kubeConfigFile'])
   if (type !== 'KubeConfigFile') throw new Error(`${at}.type: must be KubeConfigFile`)
-  const path = textAt(kubeConfigFile, `${at}.kubeConfigFile`)
+  const path = fileTextAt(kubeConfigFile, `${at}.kubeConfigFile`)
   if (!path.startsWith('/')) throw new Error(`${at}.kubeConfigFile: must be an absolute path`)
   return path
 }

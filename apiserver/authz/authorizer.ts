@@ -18,7 +18,7 @@ export interface AccessAttributes {
   readonly fieldSelector?: FieldSelector | undefined
 }
 
-export interface Decision {
+export interface AuthorizationDecision {
   readonly allowed: boolean
   readonly reason: string
   /** An explicit denial, which skips the remaining authorizers. */
@@ -26,7 +26,7 @@ export interface Decision {
 }
 
 export interface Authorizer {
-  authorize(attributes: AccessAttributes): Promise<Decision>
+  authorize(attributes: AccessAttributes): Promise<AuthorizationDecision>
 }
 
 const selectingVerbs = new Set(['list', 'watch', 'deletecollection'])

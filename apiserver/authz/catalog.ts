@@ -6,7 +6,7 @@ import type { CacherSet } from '../cacher/cacher-set.ts'
 import { Webhook, type WebhookConfig } from '../webhook.ts'
 import { abacAuthorizer, type AbacPolicy } from './abac.ts'
 import type { PlainMode } from './authorization-configuration.ts'
-import type { Authorizer, Decision } from './authorizer.ts'
+import type { Authorizer, AuthorizationDecision } from './authorizer.ts'
 import { mastersGroup } from '../authn/user.ts'
 import { NodeRelations } from './node-relations.ts'
 import { NodeAuthorizer } from './node.ts'
@@ -68,7 +68,7 @@ const masters: Authorizer = {
 export function union(authorizers: readonly Authorizer[]): Authorizer {
   return {
     async authorize(attributes) {
-      let refused: Decision = { allowed: false, reason: '' }
+      let refused: AuthorizationDecision = { allowed: false, reason: '' }
       for (const authorizer of authorizers) {
         const decision = await authorizer.authorize(attributes)
         if (decision.allowed || decision.isDenied) return decision

@@ -13,7 +13,7 @@ import { isMirrorPod } from '../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../lib/api/core/pod.ts'
 import { asKind } from '../../lib/api/meta/as-kind.ts'
 import type { PersistentVolume, Pod } from '../../lib/api/persisted.ts'
-import { claimNamesOf } from '../../lib/api/resource/pod-claims.ts'
+import { resourceClaimNamesOf } from '../../lib/api/resource/pod-claims.ts'
 import { resourceSlices } from '../../lib/api/resource/resource-slice.ts'
 import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
 import type { CacherSet } from '../cacher/cacher-set.ts'
@@ -24,7 +24,7 @@ import { claimNames, refersTo, volumeSecrets } from './pod-references.ts'
 const loadWaitMs = 5_000
 
 /** The target of a request. */
-export interface NamedObject {
+export interface RequestedObject {
   readonly resource: string
   readonly namespace: string
   readonly name: string
@@ -53,7 +53,7 @@ export class NodeRelations {
    * Whether an object is related to a node. A negative result is confirmed against current data, because the
    * pod may have just been bound.
    */
-  async has(node: string, object: NamedObject): Promise<boolean> {
+  async has(node: string, object: RequestedObject): Promise<boolean> {
     return (
       (await isRelated(this.#reader(false), node, object)) ||
       (await isRelated(this.#reader(true), node, object))
@@ -70,7 +70,7 @@ export class NodeRelations {
   }
 }
 
-async function isRelated(read: Read, node: string, object: NamedObject): Promise<boolean> {
+async function isRelated(read: Read, node: string, object: RequestedObject): Promise<boolean> {
   const { resource, namespace, name } = object
   switch (resource) {
     case 'pods':
@@ -86,7 +86,9 @@ async function isRelated(read: Read, node: string, object: NamedObject): Promise
         .map((stored) => asKind('VolumeAttachment', stored.object()))
         .some((attachment) => attachment.metadata.name === name && attachment.spec.nodeName === node)
     case 'resourceclaims':
-      return (await grantingPodsOf(read, node, namespace)).some((pod) => claimNamesOf(pod).includes(name))
+      return (await grantingPodsOf(read, node, namespace)).some((pod) =>
+        resourceClaimNamesOf(pod).includes(name),
+      )
     case 'resourceslices':
       return (await read(resourceSlices, undefined))
         .map((stored) => asKind('ResourceSlice', stored.object()))
@@ -110,7 +112,7 @@ async function grantingPodsOf(read: Read, node: string, namespace: string): Prom
   return (await podsOf(read, node, namespace)).filter((pod) => !isMirrorPod(pod))
 }
 
-async function hasPodThatRefers(read: Read, node: string, object: NamedObject): Promise<boolean> {
+async function hasPodThatRefers(read: Read, node: string, object: RequestedObject): Promise<boolean> {
   const own = await grantingPodsOf(read, node, object.namespace)
   return own.some(({ spec }) => refersTo(spec, object))
 }
@@ -135,7 +137,7 @@ async function hasVolume(read: Read, node: string, volume: PersistentVolume): Pr
   return claim !== undefined && (await hasClaim(read, node, claim))
 }
 
-async function hasSecretOfVolume(read: Read, node: string, secret: NamedObject): Promise<boolean> {
+async function hasSecretOfVolume(read: Read, node: string, secret: RequestedObject): Promise<boolean> {
   for (const volume of await volumes(read)) {
     const isNamed = volumeSecrets(volume).some(
       ({ name, namespace }) => name === secret.name && namespace === secret.namespace,

@@ -1,14 +1,14 @@
 import t from 'tap'
 import { parseFieldSelector } from '../../lib/api/meta/field-selector.ts'
 import { ServerWorld } from '../server.fixture.ts'
-import { type Verdict, verdictOf } from './node.ts'
+import { type NodeAccessVerdict, nodeAccessVerdictOf } from './node.ts'
 
 /** Authorizes a request by node n1, written as `get pods/status x in ns where a=b`. */
 function verdict(text: string): boolean | 'related' {
   const match = /^(\w+) ([\w.]+)(?:\/(\w+))?(?: ([\w-]+))?(?: in ([\w-]+))?(?: where (\S+))?$/.exec(text)
   const [, verb = '', path = '', subresource = '', name = '', namespace = '', selector = ''] = match ?? []
   const [resource = '', ...group] = path.split('.')
-  const response: Verdict = verdictOf('n1', {
+  const response: NodeAccessVerdict = nodeAccessVerdictOf('n1', {
     user: { name: 'system:node:n1', uid: '', groups: ['system:nodes'], extra: {} },
     verb,
     isResource: true,

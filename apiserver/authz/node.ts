@@ -8,7 +8,7 @@
 import type { PolicyRule } from '../../lib/api/types.ts'
 import { defaultRulesOf } from '../bootstrap/rbac-objects.ts'
 import type { User } from '../authn/user.ts'
-import type { AccessAttributes, Authorizer, Decision } from './authorizer.ts'
+import type { AccessAttributes, Authorizer, AuthorizationDecision } from './authorizer.ts'
 import type { NodeRelations } from './node-relations.ts'
 import { ruleAllows } from './rbac.ts'
 
@@ -17,7 +17,7 @@ const nodeUserPrefix = 'system:node:'
 const leaseNamespace = 'kube-node-lease'
 
 /** Returns a kubelet's node name, which may be empty, or undefined if the user is not a kubelet. */
-export function nodeNameOf(user: User): string | undefined {
+export function kubeletNodeNameOf(user: User): string | undefined {
   if (!user.groups.includes(nodesGroup) || !user.name.startsWith(nodeUserPrefix)) return undefined
   return user.name.slice(nodeUserPrefix.length)
 }
@@ -29,11 +29,11 @@ export class NodeAuthorizer implements Authorizer {
     this.#relations = relations
   }
 
-  async authorize(attributes: AccessAttributes): Promise<Decision> {
-    const node = nodeNameOf(attributes.user)
+  async authorize(attributes: AccessAttributes): Promise<AuthorizationDecision> {
+    const node = kubeletNodeNameOf(attributes.user)
     if (node === undefined) return no('')
     if (node === '') return no(`unknown node for user ${JSON.stringify(attributes.user.name)}`)
-    const verdict = verdictOf(node, attributes)
+    const verdict = nodeAccessVerdictOf(node, attributes)
     if (verdict !== 'related') return verdict
     if (attributes.name === '') return no('No Object name found')
     if (await this.#relations.has(node, attributes)) return yes
@@ -42,16 +42,16 @@ export class NodeAuthorizer implements Authorizer {
 }
 
 /** `related` means allowed only if the object is related to the node. */
-export type Verdict = Decision | 'related'
+export type NodeAccessVerdict = AuthorizationDecision | 'related'
 
-const yes: Decision = { allowed: true, reason: '' }
+const yes: AuthorizationDecision = { allowed: true, reason: '' }
 
-function no(reason: string): Decision {
+function no(reason: string): AuthorizationDecision {
   return { allowed: false, reason }
 }
 
 /** Keyed by `resource.group`. */
-const checks: Readonly<Record<string, (node: string, attributes: AccessAttributes) => Verdict>> = {
+const checks: Readonly<Record<string, (node: string, attributes: AccessAttributes) => NodeAccessVerdict>> = {
   configmaps: readOfRelated,
   'csinodes.storage.k8s.io': requireOwnName,
   'leases.coordination.k8s.io': (node, attributes) =>
@@ -77,7 +77,7 @@ const checks: Readonly<Record<string, (node: string, attributes: AccessAttribute
 let nodeRules: readonly PolicyRule[] | undefined
 
 /** Authorizes from the request attributes alone, without reading objects. */
-export function verdictOf(node: string, attributes: AccessAttributes): Verdict {
+export function nodeAccessVerdictOf(node: string, attributes: AccessAttributes): NodeAccessVerdict {
   const { group, resource, isResource } = attributes
   const key = group === '' ? resource : `${resource}.${group}`
   const verdict = isResource && Object.hasOwn(checks, key) ? checks[key] : undefined
@@ -86,23 +86,26 @@ export function verdictOf(node: string, attributes: AccessAttributes): Verdict {
   return nodeRules.some((rule) => ruleAllows(rule, attributes)) ? yes : no('')
 }
 
-function readOfRelated(_node: string, { verb, subresource, namespace }: AccessAttributes): Verdict {
+function readOfRelated(_node: string, { verb, subresource, namespace }: AccessAttributes): NodeAccessVerdict {
   if (!['get', 'list', 'watch'].includes(verb)) return no('can only read resources of this type')
   if (subresource !== '') return no('cannot read subresource')
   return namespace === '' ? no('can only read namespaced object of this type') : 'related'
 }
 
-function getOfRelated({ verb, subresource }: AccessAttributes): Verdict {
+function getOfRelated({ verb, subresource }: AccessAttributes): NodeAccessVerdict {
   if (verb !== 'get') return no('can only get individual resources of this type')
   return subresource === '' ? 'related' : no('cannot get subresource')
 }
 
-function statusOfRelated({ verb }: AccessAttributes): Verdict {
+function statusOfRelated({ verb }: AccessAttributes): NodeAccessVerdict {
   return verb === 'update' || verb === 'patch' ? 'related' : no('can only get/update/patch this type')
 }
 
 /** The object must have the node's name. On create the name is in the body, so admission checks it. */
-function requireOwnName(node: string, { verb, subresource, name, resource }: AccessAttributes): Verdict {
+function requireOwnName(
+  node: string,
+  { verb, subresource, name, resource }: AccessAttributes,
+): NodeAccessVerdict {
   const what = resource === 'leases' ? 'node lease' : 'CSINode'
   if (!['get', 'create', 'update', 'patch', 'delete'].includes(verb) || subresource !== '')
     return no(`can only get, create, update, patch, or delete a ${what}`)
@@ -110,7 +113,7 @@ function requireOwnName(node: string, { verb, subresource, name, resource }: Acc
   return no(`can only access ${what} with the same name as the requesting node`)
 }
 
-function ownNode(node: string, { verb, subresource, name }: AccessAttributes): Verdict {
+function ownNode(node: string, { verb, subresource, name }: AccessAttributes): NodeAccessVerdict {
   if (subresource === 'status') return verb === 'update' || verb === 'patch' ? yes : no('')
   if (subresource !== '') return no('')
   // NodeRestriction checks which Node is written, and gives a more specific error.
@@ -131,7 +134,7 @@ const podWrites = new Set([
   'create pods/eviction',
 ])
 
-function ownPods(node: string, attributes: AccessAttributes): Verdict {
+function ownPods(node: string, attributes: AccessAttributes): NodeAccessVerdict {
   const { verb, subresource, name } = attributes
   const path = subresource === '' ? 'pods' : `pods/${subresource}`
   if (podWrites.has(`${verb} ${path}`)) return yes
@@ -149,7 +152,7 @@ function selectsNode(node: string, { fieldSelector = [] }: AccessAttributes): bo
 }
 
 /** NodeRestriction checks the node of a new slice. */
-function ownSlices(node: string, attributes: AccessAttributes): Verdict {
+function ownSlices(node: string, attributes: AccessAttributes): NodeAccessVerdict {
   const { verb, subresource } = attributes
   if (subresource !== '') return no('cannot authorize ResourceSlice subresources')
   if (['get', 'update', 'patch', 'delete'].includes(verb)) return 'related'

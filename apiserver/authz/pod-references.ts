@@ -15,7 +15,7 @@ import type {
 import { isDefined } from '../../lib/platform/narrowing.ts'
 
 /** The name in an object reference is optional. */
-export type Names = readonly (string | undefined)[]
+export type ReferencedNames = readonly (string | undefined)[]
 
 /** Whether a pod references the named object in its namespace. */
 export function refersTo(
@@ -35,14 +35,14 @@ export function refersTo(
 }
 
 /** Includes the claims of ephemeral volumes, which are named after the pod. */
-export function claimNames(podName: string, spec: PodSpec): Names {
+export function claimNames(podName: string, spec: PodSpec): ReferencedNames {
   return (spec.volumes ?? []).map((volume) =>
     volume.ephemeral ? `${podName}-${volume.name}` : volume.persistentVolumeClaim?.claimName,
   )
 }
 
 /** Returns the Secrets referenced anywhere in a pod spec. */
-export function secretNames(spec: PodSpec): Names {
+export function secretNames(spec: PodSpec): ReferencedNames {
   const containers = containersOf(spec)
   return [
     ...(spec.imagePullSecrets ?? []).map((reference) => reference.name),
@@ -54,7 +54,7 @@ export function secretNames(spec: PodSpec): Names {
   ]
 }
 
-function volumeSecretNames(volume: Volume): Names {
+function volumeSecretNames(volume: Volume): ReferencedNames {
   const references: readonly (LocalObjectReference | undefined)[] = [
     volume.cephfs?.secretRef,
     volume.cinder?.secretRef,
@@ -73,7 +73,7 @@ function volumeSecretNames(volume: Volume): Names {
   ]
 }
 
-function configMapNames(spec: PodSpec): Names {
+function configMapNames(spec: PodSpec): ReferencedNames {
   const containers = containersOf(spec)
   const volumes = spec.volumes ?? []
   return [

@@ -7,7 +7,7 @@
 import type { Persisted } from '../../lib/api/persisted.ts'
 import type { ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding } from '../../lib/api/types.ts'
 import { mastersGroup, parseServiceAccountUserName, type User } from '../authn/user.ts'
-import type { AccessAttributes, Authorizer, Decision } from './authorizer.ts'
+import type { AccessAttributes, Authorizer, AuthorizationDecision } from './authorizer.ts'
 
 export interface RbacTypes {
   readonly roles: Role
@@ -52,7 +52,7 @@ export class RbacAuthorizer implements Authorizer {
     this.#objects = objects
   }
 
-  async authorize(attributes: AccessAttributes): Promise<Decision> {
+  async authorize(attributes: AccessAttributes): Promise<AuthorizationDecision> {
     if (attributes.user.groups.includes(mastersGroup)) return { allowed: true, reason: '' }
     await this.#objects.ready()
     for (const granted of this.#granted(attributes.user, attributes.namespace)) {

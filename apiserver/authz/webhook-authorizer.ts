@@ -4,7 +4,7 @@
  */
 import { definitionType } from '../../lib/api/cel/definition-type.ts'
 import { CelError } from '../../lib/api/cel/errors.ts'
-import { compile, type Program } from '../../lib/api/cel/program.ts'
+import { compile, type CelProgram } from '../../lib/api/cel/program.ts'
 import { bool } from '../../lib/api/cel/types.ts'
 import { fromJson } from '../../lib/api/cel/values.ts'
 import { fieldOf } from '../../lib/api/meta/json.ts'
@@ -12,7 +12,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import { TtlCache, type Webhook } from '../webhook.ts'
-import type { AccessAttributes, Authorizer, Decision } from './authorizer.ts'
+import type { AccessAttributes, Authorizer, AuthorizationDecision } from './authorizer.ts'
 
 export interface WebhookRules {
   /** How long decisions are cached. */
@@ -33,29 +33,29 @@ export interface WebhookAuthorizerParts extends WebhookRules {
 const requestType = definitionType('io.k8s.api.authorization.v1.SubjectAccessReviewSpec')
 
 /** @throws CompileError */
-export function compileCondition(expression: string): Program {
+export function compileAuthorizerCondition(expression: string): CelProgram {
   return compile(expression, { variables: new Map([['request', requestType]]), resultTypes: [bool] })
 }
 
 export class WebhookAuthorizer implements Authorizer {
   readonly #parts: WebhookAuthorizerParts
-  readonly #cache: TtlCache<Decision>
-  readonly #conditions: readonly Program[]
+  readonly #cache: TtlCache<AuthorizationDecision>
+  readonly #conditions: readonly CelProgram[]
 
   /** @throws CompileError if a match condition is invalid */
   constructor(parts: WebhookAuthorizerParts) {
     this.#parts = parts
     this.#cache = new TtlCache(parts.clock)
-    this.#conditions = (parts.matchConditions ?? []).map(compileCondition)
+    this.#conditions = (parts.matchConditions ?? []).map(compileAuthorizerCondition)
   }
 
-  async authorize(attributes: AccessAttributes): Promise<Decision> {
+  async authorize(attributes: AccessAttributes): Promise<AuthorizationDecision> {
     const matching = this.#matching(attributes)
     if (matching === 'failed') return this.#failure
     return matching ? await this.#callWebhook(attributes) : noOpinion
   }
 
-  get #failure(): Decision {
+  get #failure(): AuthorizationDecision {
     return this.#parts.isFailureDenial ? { allowed: false, isDenied: true, reason: '' } : noOpinion
   }
 
@@ -78,7 +78,7 @@ export class WebhookAuthorizer implements Authorizer {
     return failed ? 'failed' : true
   }
 
-  async #callWebhook(attributes: AccessAttributes): Promise<Decision> {
+  async #callWebhook(attributes: AccessAttributes): Promise<AuthorizationDecision> {
     const { webhook, log, authorizedTtlMs, unauthorizedTtlMs } = this.#parts
     const spec = specOf(attributes, webhook.version)
     const cacheKey = JSON.stringify(spec)
@@ -96,10 +96,10 @@ export class WebhookAuthorizer implements Authorizer {
   }
 }
 
-const noOpinion: Decision = { allowed: false, reason: '' }
+const noOpinion: AuthorizationDecision = { allowed: false, reason: '' }
 
 /** Parses a SubjectAccessReview status. */
-export function decisionOf(status: unknown): Decision {
+export function decisionOf(status: unknown): AuthorizationDecision {
   const isDenied = fieldOf(status, 'denied') === true
   return {
     allowed: fieldOf(status, 'allowed') === true && !isDenied,

@@ -4,7 +4,7 @@ import { fieldOf, trusted } from '../../lib/api/meta/json.ts'
 import { formatMicroTime } from '../../lib/platform/clock.ts'
 import { uncovered } from '../authz/cover.ts'
 import { ServerWorld } from '../server.fixture.ts'
-import { withDefaults } from './bootstrap.ts'
+import { withBootstrapDefaults } from './bootstrap.ts'
 import { addressesOf, Renewals, sliceObjects } from './identity.ts'
 import { defaultRulesOf as rules } from './rbac-objects.ts'
 
@@ -170,15 +170,15 @@ void t.test('reconciliation adds missing defaults, keeps user additions and resp
   const role = { apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'Role', metadata: {} }
   const wanted = { ...role, rules: [{ verbs: ['get'] }, { verbs: ['list'] }] }
   const edited = { ...role, rules: [{ verbs: ['own'] }, { verbs: ['get'] }] }
-  t.same(withDefaults(edited, wanted, 'rules')['rules'], [
+  t.same(withBootstrapDefaults(edited, wanted, 'rules')['rules'], [
     { verbs: ['own'] },
     { verbs: ['get'] },
     { verbs: ['list'] },
   ])
-  t.equal(withDefaults(wanted, wanted, 'rules'), wanted)
+  t.equal(withBootstrapDefaults(wanted, wanted, 'rules'), wanted)
   const annotations = { 'rbac.authorization.kubernetes.io/autoupdate': 'false' }
   const optedOut = { ...role, metadata: { annotations }, rules: [] }
-  t.equal(withDefaults(optedOut, wanted, 'rules'), optedOut)
+  t.equal(withBootstrapDefaults(optedOut, wanted, 'rules'), optedOut)
   t.end()
 })
 

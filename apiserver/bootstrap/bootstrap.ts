@@ -18,7 +18,7 @@ import { priorityClasses } from '../../lib/api/scheduling/priority-class.ts'
 import type { Kind, KubeObject } from '../../lib/api/kind.ts'
 import type { Parts } from '../parts.ts'
 import { firstAddress, parseIpRanges } from '../registry/ip-range.ts'
-import { objectKey } from '../storage/keys.ts'
+import { storageKeyOf } from '../storage/keys.ts'
 import { ensureDefaultStorageClass } from './default-storage-class.ts'
 import { extensionAuthentication } from './extension-authentication.ts'
 import { rbacObjects } from './rbac-objects.ts'
@@ -64,7 +64,7 @@ export async function restoreSystemObjects(parts: Parts): Promise<void> {
   const deletable = namespaceObjects().filter(({ metadata }) => metadata.name === 'kube-node-lease')
   const restore = async (kind: Kind, objects: readonly Named<KubeObject>[]): Promise<void> => {
     const isCached = ({ metadata }: Named<KubeObject>) =>
-      parts.cachers.peek(kind, objectKey(kind, metadata.namespace, metadata.name))
+      parts.cachers.peek(kind, storageKeyOf(kind, metadata.namespace, metadata.name))
     // Check the cache first, because a read of the store would wake all of its members.
     if (!objects.every(isCached)) await ensureAll(parts, kind, objects)
   }
@@ -79,7 +79,7 @@ async function ensureAll(
   mergedField?: MergedField,
 ): Promise<void> {
   const keyOf = ({ metadata }: Named<KubeObject>): string =>
-    objectKey(kind, metadata.namespace, metadata.name)
+    storageKeyOf(kind, metadata.namespace, metadata.name)
   const readStored = async () => {
     // Listing the whole kind would make startup depend on how many ConfigMaps or Services users have stored.
     const listed = await parts.storage.list({ prefix: objects.map(keyOf).reduce(commonPrefix) })
@@ -96,7 +96,7 @@ async function ensureAll(
     if (wereCreated.includes(false)) stored = await readStored()
     await Promise.all(
       batch.map(async (object) => {
-        const merge = (current: KubeObject) => withDefaults(current, object, mergedField)
+        const merge = (current: KubeObject) => withBootstrapDefaults(current, object, mergedField)
         const found = stored.get(keyOf(object))?.object()
         if (found && merge(found) !== found) await ensureObject(parts, kind, object, merge)
       }),
@@ -111,7 +111,11 @@ function commonPrefix(one: string, other: string): string {
 }
 
 /** Adds missing defaults. Returns `current` itself if it is complete or has opted out of auto-update. */
-export function withDefaults(current: KubeObject, wanted: KubeObject, mergedField: MergedField): KubeObject {
+export function withBootstrapDefaults(
+  current: KubeObject,
+  wanted: KubeObject,
+  mergedField: MergedField,
+): KubeObject {
   if (current.metadata.annotations?.['rbac.authorization.kubernetes.io/autoupdate'] === 'false')
     return current
   const present = listOf(current[mergedField])

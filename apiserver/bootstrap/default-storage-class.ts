@@ -8,7 +8,7 @@ import { anyKind } from '../../lib/api/meta/kind-definition.ts'
 import { localPathDriver } from '../../lib/api/storage/csi-calls.ts'
 import { storageClasses } from '../../lib/api/storage/storage-class.ts'
 import type { Parts } from '../parts.ts'
-import { kindPrefix, objectKey } from '../storage/keys.ts'
+import { kindPrefix, storageKeyOf } from '../storage/keys.ts'
 import { createIfMissing, ensureObject } from './writer.ts'
 
 const doneAnnotation = 'skedia.dev/default-storage-class'
@@ -29,7 +29,7 @@ const standard = {
 
 /** Must run after the system namespaces exist. @throws StoreError, ApiError */
 export async function ensureDefaultStorageClass(parts: Parts): Promise<void> {
-  const found = (await parts.storage.get(objectKey(namespaces, '', namespace)))?.object()
+  const found = (await parts.storage.get(storageKeyOf(namespaces, '', namespace)))?.object()
   if (found === undefined || found.metadata.annotations?.[doneAnnotation] !== undefined) return
   const { objects } = await parts.storage.list({ prefix: kindPrefix(storageClasses) })
   if (objects.length === 0) await createIfMissing(parts, anyKind(storageClasses), standard)

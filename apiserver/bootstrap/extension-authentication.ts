@@ -13,7 +13,7 @@ import { anyKind } from '../../lib/api/meta/kind-definition.ts'
 import type { Named } from '../../lib/api/persisted.ts'
 import { toHex } from '../../lib/platform/encoding/hex.ts'
 import type { Parts } from '../parts.ts'
-import { objectKey } from '../storage/keys.ts'
+import { storageKeyOf } from '../storage/keys.ts'
 import { ensureObject } from './writer.ts'
 
 const metadata = { name: 'extension-apiserver-authentication', namespace: 'kube-system' }
@@ -42,7 +42,7 @@ export async function reconcileExtensionAuthentication(
 }
 
 export async function readExtensionAuthentication(parts: Parts): Promise<KubeObject | undefined> {
-  const key = objectKey(configMaps, metadata.namespace, metadata.name)
+  const key = storageKeyOf(configMaps, metadata.namespace, metadata.name)
   return (parts.cachers.peek(configMaps, key) ?? (await parts.storage.get(key)))?.object()
 }
 

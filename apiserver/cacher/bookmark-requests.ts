@@ -5,12 +5,12 @@ import { DeadlineExceeded } from '../../lib/platform/clock.ts'
 import { deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
 import type { RevisionReader } from '../storage/revision-reader.ts'
 import { type Cacher, CannotCatchUp } from './cacher.ts'
-import type { Watcher } from './watcher.ts'
+import type { CacheWatcher } from './watcher.ts'
 
 export class BookmarkRequests {
   readonly #revisions: RevisionReader
   readonly #tasks: TaskGroup
-  readonly #open = new Map<string, { readonly cacher: Cacher; readonly watcher: Watcher }>()
+  readonly #open = new Map<string, { readonly cacher: Cacher; readonly watcher: CacheWatcher }>()
 
   constructor(revisions: RevisionReader, tasks: TaskGroup) {
     this.#revisions = revisions
@@ -18,7 +18,7 @@ export class BookmarkRequests {
   }
 
   /** Returns a function that removes the watch again. */
-  register(id: string, cacher: Cacher, watcher: Watcher): () => void {
+  register(id: string, cacher: Cacher, watcher: CacheWatcher): () => void {
     this.#open.set(id, { cacher, watcher })
     return () => {
       this.#open.delete(id)

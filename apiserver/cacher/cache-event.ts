@@ -1,6 +1,6 @@
 /** A watch cache event: one change to one key, with the previous state. */
 import type { StoredObject } from '../storage/stored-object.ts'
-import { nodeNameOf } from './node-index.ts'
+import { storedPodNodeName } from './node-index.ts'
 
 type WatchType = 'ADDED' | 'MODIFIED' | 'DELETED'
 
@@ -40,7 +40,7 @@ export class CacheEvent {
 
   /** For a pod: the distinct nodes that it is on before and after the change. */
   get nodeNames(): readonly string[] {
-    this.#nodeNames ??= [...new Set([this.previous, this.current].map(nodeNameOf))].filter(
+    this.#nodeNames ??= [...new Set([this.previous, this.current].map(storedPodNodeName))].filter(
       (name) => name !== '',
     )
     return this.#nodeNames
@@ -88,7 +88,7 @@ export interface WatcherEvent {
  * Applies a watcher's selector to a change. An object that starts to match is ADDED. One that stops matching
  * is DELETED, with its last matching state and the new resourceVersion.
  */
-export function viewOf(
+export function selectedEventOf(
   event: CacheEvent,
   matches: (object: StoredObject) => boolean,
 ): WatcherEvent | undefined {

@@ -9,7 +9,7 @@ import { MemoryStore } from '../memory-store.fixture.ts'
 import { StoredObject } from '../storage/stored-object.ts'
 import { Cacher, objectsPerIteration, RevisionTooOld, type WatchStart } from './cacher.ts'
 import type { RingLimits } from './event-ring.ts'
-import { nodeNameOf } from './node-index.ts'
+import { storedPodNodeName } from './node-index.ts'
 import { SortedMap } from './sorted-map.ts'
 import { defaultCacheLimits } from './cache-limits.ts'
 import { queuedEventsMax, type WatchItem } from './watcher.ts'
@@ -353,7 +353,7 @@ void t.test("a pod's node is found in either stored format, and only in its spec
   for (const mediaType of [jsonMediaType, protobufMediaType]) {
     const names = [{ spec: { nodeName: 'n1' } }, { metadata }, {}].map((fields) => {
       const pod = { apiVersion: 'v1', kind: 'Pod', metadata: {}, ...fields }
-      return nodeNameOf(new StoredObject('a', 1, encode(pod, mediaType)))
+      return storedPodNodeName(new StoredObject('a', 1, encode(pod, mediaType)))
     })
     t.same(names, ['n1', '', ''])
   }
@@ -369,7 +369,7 @@ void t.test('lists and watches of one node see its pods, and examine no others',
   const start = put('b', 'n1')
   const { cacher, settle, stop } = await running(store)
   const examined = new Set<string>()
-  const matches = (object: StoredObject) => examined.add(object.key) && nodeNameOf(object) === 'n1'
+  const matches = (object: StoredObject) => examined.add(object.key) && storedPodNodeName(object) === 'n1'
   const watch = () => cacher.watch(startOf({ nodeName: 'n1', matches, afterRevision: start }))
   const live = watch()
   put('other', 'n2')

@@ -27,9 +27,9 @@ import { fromStore, type StoredObject } from '../storage/stored-object.ts'
 import { CacheEvent } from './cache-event.ts'
 import { type HistorySource, readEarlierEvents } from './earlier-events.ts'
 import { EventRing } from './event-ring.ts'
-import { NodeIndex, nodeNameOf } from './node-index.ts'
+import { NodeIndex, storedPodNodeName } from './node-index.ts'
 import { SortedMap } from './sorted-map.ts'
-import { Watcher, type WatchItem } from './watcher.ts'
+import { CacheWatcher, type WatchItem } from './watcher.ts'
 
 const podsPrefix = kindPrefix({ storagePath: 'pods' })
 const reloadPauseMs = 100
@@ -98,7 +98,7 @@ export class Cacher {
   readonly #options: CacherOptions
   #objects = new SortedMap<StoredObject>()
   /** Watchers without a node selector are stored under the empty name. */
-  readonly #watchers = new NodeIndex<Watcher>()
+  readonly #watchers = new NodeIndex<CacheWatcher>()
   /** The keys by node name. Only the cache of pods has this index. */
   #keysByNode: NodeIndex<string> | undefined
   readonly #waiting = new Set<() => void>()
@@ -262,7 +262,7 @@ export class Cacher {
   }
 
   /** @throws RevisionTooOld when `afterRevision` is out of the window */
-  watch(start: WatchStart): Watcher {
+  watch(start: WatchStart): CacheWatcher {
     const ring = this.#ring
     if (!ring) throw new RevisionTooOld(start.afterRevision ?? 0, this.#revision)
     // Objects that were read from the store can be older than the cache, so start at their revision.
@@ -270,7 +270,7 @@ export class Cacher {
     const afterRevision = resumed ?? start.present?.revision ?? this.#revision
     sometimes('cacher: a watch resumes at the edge of the window', resumed === ring.oldestResumable)
     if (afterRevision < ring.oldestResumable) throw new RevisionTooOld(afterRevision, ring.oldestResumable)
-    const watcher = new Watcher({
+    const watcher = new CacheWatcher({
       prefix: start.prefix,
       matches: start.matches,
       afterRevision,
@@ -395,7 +395,7 @@ export class Cacher {
       for (const object of page.objects) {
         objects.set(object.key, object)
         if (!keysByNode) continue
-        keysByNode.add(object.key, nodeNameOf(object))
+        keysByNode.add(object.key, storedPodNodeName(object))
         object.forget()
         if (this.#shouldYieldAfter(1)) await sleep(clock, 0, signal)
       }
@@ -442,7 +442,7 @@ export class Cacher {
     for (const watcher of this.#watchers.on('')) watcher.push(event)
     if (this.#keysByNode === undefined) return
     this.#keysByNode.delete(event.key)
-    if (event.current) this.#keysByNode.add(event.key, nodeNameOf(event.current))
+    if (event.current) this.#keysByNode.add(event.key, storedPodNodeName(event.current))
     for (const nodeName of event.nodeNames)
       for (const watcher of this.#watchers.on(nodeName)) watcher.push(event)
   }

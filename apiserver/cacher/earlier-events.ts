@@ -5,7 +5,7 @@
 import { type Clock, DeadlineExceeded } from '../../lib/platform/clock.ts'
 import { deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
 import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
-import { prefixEnd, type StoreClient, StoreError, type WatchEvent } from '../../store/client/store-client.ts'
+import { prefixEnd, type StoreClient, StoreError, type KeyEvent } from '../../store/client/store-client.ts'
 import { keyBytes, keyText } from '../storage/keys.ts'
 import { fromStore } from '../storage/stored-object.ts'
 import type { ValueTransformer } from '../storage/value-transformer.ts'
@@ -73,7 +73,7 @@ export async function readEarlierEvents(
  * compacted.
  */
 async function eventOf(
-  { type, kv, prevKv }: WatchEvent,
+  { type, kv, prevKv }: KeyEvent,
   transformer: ValueTransformer | undefined,
 ): Promise<CacheEvent | undefined> {
   const isCreation = type === 'put' && kv.createRevision === kv.modRevision

@@ -6,7 +6,7 @@ import { fieldOf } from '../../lib/api/meta/json.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 
 /** Empty for a pod that is unscheduled or cannot be decoded. */
-export function nodeNameOf(pod: StoredObject | undefined): string {
+export function storedPodNodeName(pod: StoredObject | undefined): string {
   if (!pod?.mayHaveField('nodeName')) return ''
   try {
     const name = fieldOf(pod.object()['spec'], 'nodeName')

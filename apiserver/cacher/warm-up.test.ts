@@ -1,6 +1,6 @@
 import t from 'tap'
 import { MemoryStore } from '../memory-store.fixture.ts'
-import { readEvents, ServerWorld } from '../server.fixture.ts'
+import { readWatchEvents, ServerWorld } from '../server.fixture.ts'
 import { busyRevisions } from './warm-up.ts'
 
 async function afterWrites(replicas: readonly string[], writes: number) {
@@ -26,7 +26,7 @@ t.test('in a busy cluster, every replica starts its caches before it needs them'
   t.notOk(watched.includes('/registry/events/'))
   const watch = await world.open('GET', `/api/v1/podtemplates?watch=true&resourceVersion=${revision}`)
   t.match(
-    await readEvents(world, watch, 1),
+    await readWatchEvents(world, watch, 1),
     [{ type: 'ADDED', object: { metadata: { name: 'early' } } }],
     'a watch resumes from before the start',
   )

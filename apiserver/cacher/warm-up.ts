@@ -14,7 +14,7 @@ export const busyRevisions = 1_000
  */
 const resumedObservations = 6
 
-export interface Observation {
+export interface CacheObservation {
   readonly revision: number
   readonly replicaCount: number
 }
@@ -23,7 +23,7 @@ export interface Observation {
 export function cacheWarmer({
   kinds,
   cachers,
-}: Pick<Parts, 'kinds' | 'cachers'>): (now: Observation) => void {
+}: Pick<Parts, 'kinds' | 'cachers'>): (now: CacheObservation) => void {
   let previous = Number.POSITIVE_INFINITY
   return ({ revision, replicaCount }) => {
     if (replicaCount > 1 && revision - previous >= busyRevisions) {

@@ -10,7 +10,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
-import { type CacheEvent, viewOf, type WatcherEvent } from './cache-event.ts'
+import { type CacheEvent, selectedEventOf, type WatcherEvent } from './cache-event.ts'
 
 /** The number of queued changes at which a slow reader's watch is closed. */
 export const queuedEventsMax = 4_096
@@ -27,7 +27,7 @@ export interface WatcherOptions {
   readonly wantsBookmarks: boolean
   readonly queuedEventsMax: number
   readonly log: Log
-  readonly onClose: (watcher: Watcher) => void
+  readonly onClose: (watcher: CacheWatcher) => void
 }
 
 /** `expired`: the watch timed out. `slow`: the reader fell behind. `reset`: the cache was reloaded. */
@@ -43,7 +43,7 @@ function upToBatchBytes(items: readonly WatchItem[]): readonly WatchItem[] {
   return last < 0 ? items : items.slice(0, last + 1)
 }
 
-export class Watcher {
+export class CacheWatcher {
   readonly #options: WatcherOptions
   readonly #initial: WatchItem[] = []
   #initialAt = 0
@@ -116,7 +116,7 @@ export class Watcher {
   /** An object that cannot be decoded ends this watch, not the cache. */
   #viewOf(event: CacheEvent): WatcherEvent | undefined {
     try {
-      return viewOf(event, this.#options.matches)
+      return selectedEventOf(event, this.#options.matches)
     } catch (error) {
       const { log, prefix } = this.#options
       log.warn('ending a watch at an object that cannot be decoded', { prefix, error: messageOf(error) })

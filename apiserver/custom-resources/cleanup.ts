@@ -7,7 +7,7 @@ import type { Kind, KubeObject } from '../../lib/api/kind.ts'
 import { asKind } from '../../lib/api/meta/as-kind.ts'
 import { setCondition } from '../../lib/api/meta/conditions.ts'
 import { isNotFound } from '../../lib/api/meta/status.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 import type { CustomResourceDefinitionCondition } from '../../lib/api/types.ts'
 import { deleteObject } from '../registry/deletion.ts'
 import type { RegistryParts } from '../registry/registry-parts.ts'
@@ -19,15 +19,19 @@ import { ownScope } from '../registry/scope.ts'
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
 import { customResourceDefinitions } from '../../lib/api/apiextensions/custom-resource-definition.ts'
 
-export const cleanupFinalizer = 'customresourcecleanup.apiextensions.k8s.io'
+export const definitionCleanupFinalizer = 'customresourcecleanup.apiextensions.k8s.io'
 const batchMax = 500
 
 /** Adds the cleanup finalizer and the Terminating condition. */
 export function markForCleanup(object: KubeObject, now: string): KubeObject {
   const { metadata } = object
   const finalizers = metadata.finalizers ?? []
-  if (metadata.deletionTimestamp !== undefined || finalizers.includes(cleanupFinalizer)) return object
-  const marked = { ...object, metadata: { ...metadata, finalizers: [...finalizers, cleanupFinalizer] } }
+  if (metadata.deletionTimestamp !== undefined || finalizers.includes(definitionCleanupFinalizer))
+    return object
+  const marked = {
+    ...object,
+    metadata: { ...metadata, finalizers: [...finalizers, definitionCleanupFinalizer] },
+  }
   return withTerminating(marked, now, {
     status: 'True',
     reason: 'InstanceDeletionPending',
@@ -71,7 +75,7 @@ export async function removeInstances(
       for (const item of items)
         if (item.kind === 'event' && item.type === 'ADDED') await removeInstance(parts, kind, item.object)
       if (cacher.objectCount > 0) continue
-      await release(parts.registry, definition)
+      await removeCleanupFinalizer(parts.registry, definition)
       return
     }
   } finally {
@@ -98,14 +102,16 @@ async function removeInstance(parts: CustomResourceParts, kind: Kind, stored: St
 }
 
 /** Removes the cleanup finalizer. */
-export async function release(parts: RegistryParts, definition: string): Promise<void> {
+export async function removeCleanupFinalizer(parts: RegistryParts, definition: string): Promise<void> {
   try {
     const scope = ownScope(anyKind(customResourceDefinitions), { subresource: 'finalize' })
     await updateObject(parts, scope, definition, {
       apply: (current) => {
-        const finalizers = (current.metadata.finalizers ?? []).filter((name) => name !== cleanupFinalizer)
+        const finalizers = (current.metadata.finalizers ?? []).filter(
+          (name) => name !== definitionCleanupFinalizer,
+        )
         const free = { ...current, metadata: { ...current.metadata, finalizers } }
-        return withTerminating(free, formatTime(parts.clock.wallMs()), {
+        return withTerminating(free, formatApiTime(parts.clock.wallMs()), {
           status: 'False',
           reason: 'InstanceDeletionCompleted',
           message: 'removed all instances',

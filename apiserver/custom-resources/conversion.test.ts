@@ -2,15 +2,15 @@
 import t from 'tap'
 import type { HttpRequest } from '../../lib/platform/network.ts'
 import { readBody } from '../pipeline/read-body.ts'
-import { type Body, readEvents, ServerWorld } from '../server.fixture.ts'
-import { definitionOf, widgetVersion } from './definitions.fixture.ts'
+import { type Body, readWatchEvents, ServerWorld } from '../server.fixture.ts'
+import { testDefinition, widgetVersion } from './definitions.fixture.ts'
 
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
 const pathOf = (version: string) => `/apis/example.test/${version}/namespaces/default/widgets`
 const merge = { headers: { 'content-type': 'application/merge-patch+json' } }
 
 const specOf = (field: string) => ({ type: 'object', properties: { [field]: { type: 'integer' } } })
-const converted = definitionOf({
+const converted = testDefinition({
   versions: [
     widgetVersion({ name: 'v1' }, {}, specOf('size')),
     widgetVersion({ name: 'v2', storage: false }, {}, specOf('length')),
@@ -103,7 +103,7 @@ void t.test('a watch returns objects in the requested version', async (t) => {
   const from = String(json['metadata']?.['resourceVersion'])
   await world.call('POST', pathOf('v1'), widget('v1', 'a', { size: 1 }))
   await world.call('DELETE', `${pathOf('v1')}/a`)
-  const events = await readEvents(
+  const events = await readWatchEvents(
     world,
     await world.open('GET', `${pathOf('v2')}?watch=1&resourceVersion=${from}`),
     2,
@@ -159,6 +159,6 @@ void t.test('a collection is deleted while a watch reads the same objects in ano
   const watch = await world.open('GET', `${pathOf('v1')}?watch=1&labelSelector=!x`)
   const deleted = await world.call('DELETE', pathOf('v2'))
   t.match(deleted, { status: 200, json: { items: [{ spec: { length: 1 } }, {}, {}] } })
-  t.equal((await readEvents(world, watch, 6)).at(-1)?.['type'], 'DELETED')
+  t.equal((await readWatchEvents(world, watch, 6)).at(-1)?.['type'], 'DELETED')
   await world.close()
 })

@@ -10,7 +10,7 @@ import { ApiError, pageNotFound } from '../../lib/api/meta/status.ts'
 import { extend } from '../../lib/platform/collections/extend.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
-import type { Exchange, Route } from '../pipeline/exchange.ts'
+import type { RequestExchange, RouteHandler } from '../pipeline/exchange.ts'
 import { readBody, sourceOf } from '../pipeline/read-body.ts'
 import { Slicer } from '../pipeline/slicer.ts'
 import { fromStorage } from '../registry/conversion.ts'
@@ -32,8 +32,8 @@ export class SchemaOutdated extends Error {
  */
 export async function withCurrentSchema(
   parts: Parts,
-  exchange: Exchange,
-  route: Route,
+  exchange: RequestExchange,
+  route: RouteHandler,
 ): Promise<HttpResponse> {
   const { http, warnings, signal } = exchange
   const body = http.method === 'GET' ? new Uint8Array() : await readBody(http.body)
@@ -52,8 +52,8 @@ export async function withCurrentSchema(
 
 async function attempt(
   parts: Parts,
-  exchange: Exchange,
-  route: Route,
+  exchange: RequestExchange,
+  route: RouteHandler,
   isConfirmed: boolean,
 ): Promise<HttpResponse> {
   const { info, signal } = exchange
@@ -64,7 +64,7 @@ async function attempt(
   parents.add({ ...definition, isConfirmed, refusalBy: refusalOf(kind) })
   // Only a watch checks the schema again after it was confirmed, because the CRD can change while the watch
   // is open.
-  const isOutdated: Exchange['isOutdated'] = async (objects) =>
+  const isOutdated: RequestExchange['isOutdated'] = async (objects) =>
     (!isConfirmed || info.verb === 'watch') && (await hasNewerSchema(parts, kind, objects, signal))
   try {
     return await route(extend(exchange, { parents, isOutdated }))

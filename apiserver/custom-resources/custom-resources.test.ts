@@ -1,7 +1,7 @@
 import t from 'tap'
 import { createNodeMetrics } from '../../lib/platform/node/metrics.ts'
-import { type Reply, type Body, readEvents, ServerWorld } from '../server.fixture.ts'
-import { definitionOf, widgetVersion } from './definitions.fixture.ts'
+import { type TestResponse, type Body, readWatchEvents, ServerWorld } from '../server.fixture.ts'
+import { testDefinition, widgetVersion } from './definitions.fixture.ts'
 
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
 const widgets = '/apis/example.test/v1/namespaces/default/widgets'
@@ -19,7 +19,7 @@ function widget(name: string, spec: Readonly<Record<string, unknown>>, version =
 }
 
 /** Creates a CRD and waits until it is established. */
-async function define(world: ServerWorld, definition: ReturnType<typeof definitionOf>): Promise<void> {
+async function define(world: ServerWorld, definition: ReturnType<typeof testDefinition>): Promise<void> {
   const created = await world.call('POST', definitions, definition)
   if (created.status !== 201) throw new Error(created.text)
   const path = `${definitions}/${definition.metadata.name}`
@@ -36,13 +36,13 @@ function conditionOf(json: Body, type: string): unknown {
   return conditions.find((condition) => String(condition['type']) === type)?.['status']
 }
 
-function specOf({ json }: Reply): unknown {
+function specOf({ json }: TestResponse): unknown {
   return json['spec']
 }
 
 void t.test('a CRD is established within a second and served by every replica', async (t) => {
   const world = await started('a2')
-  await define(world, definitionOf())
+  await define(world, testDefinition())
   const made = await world.call('POST', widgets, widget('a', { size: 3, typo: 1 }), { server: 'a2' })
   t.equal(made.status, 201, made.text)
   t.same(specOf(made), { size: 3, color: 'red' }, 'unknown fields are pruned and defaults are applied')
@@ -56,7 +56,7 @@ void t.test('a CRD is established within a second and served by every replica', 
 
 void t.test('invalid objects are rejected with the upstream errors', async (t) => {
   const world = await started()
-  await define(world, definitionOf())
+  await define(world, testDefinition())
   const wrong = await world.call('POST', widgets, widget('a', { size: 30 }))
   t.same([wrong.status, wrong.json['reason']], [422, 'Invalid'])
   t.match(
@@ -73,7 +73,7 @@ void t.test('invalid objects are rejected with the upstream errors', async (t) =
     422,
     'no resourceVersion',
   )
-  const bad = await world.call('POST', definitions, definitionOf({ spec: {} }))
+  const bad = await world.call('POST', definitions, testDefinition({ spec: {} }))
   t.match(
     [bad.status, bad.json['message']],
     [422, /spec\.validation\.openAPIV3Schema\.properties\[spec\]\.type: Required/],
@@ -88,7 +88,7 @@ void t.test('status and scale are subresources, and generation tracks spec chang
     statusReplicasPath: '.status.size',
     labelSelectorPath: '.status.selector',
   }
-  await define(world, definitionOf({ version: { subresources: { status: {}, scale } } }))
+  await define(world, testDefinition({ version: { subresources: { status: {}, scale } } }))
   const made = await world.call('POST', widgets, { ...widget('a', { size: 1 }), status: { size: 9 } })
   t.equal(made.json['status'], undefined, 'a new object has no status')
   const status = { size: 1, selector: 'a=b' }
@@ -110,7 +110,7 @@ void t.test('status and scale are subresources, and generation tracks spec chang
 
 void t.test('server-side apply merges lists by key and rejects undeclared fields', async (t) => {
   const world = await started()
-  await define(world, definitionOf())
+  await define(world, testDefinition())
   const ports = (name: string, port: number) => ({ size: 1, ports: [{ name, port }] })
   const as = (manager: string) => `${widgets}/a?fieldManager=${manager}`
   await world.call('PATCH', as('one'), widget('a', ports('http', 80)), apply)
@@ -130,14 +130,14 @@ void t.test('an object can be read and written in any served version', async (t)
     widgetVersion({ name: 'v1', storage: false, deprecated: true }),
     widgetVersion({ name: 'v2', storage: true }, { weight: { type: 'integer', default: 7 } }),
   ]
-  await define(world, definitionOf({ versions }))
+  await define(world, testDefinition({ versions }))
   const made = await world.call('POST', widgets, widget('a', { size: 1 }))
   t.match(made.headers['warning'], /example\.test\/v1 Widget is deprecated; use example\.test\/v2 Widget/)
   t.same([made.json['apiVersion'], specOf(made)], ['example.test/v1', { size: 1, color: 'red' }])
   const newer = await world.call('GET', widgets.replace('v1', 'v2'))
   t.match(newer.json['items']?.['0'], { apiVersion: 'example.test/v2', spec: { weight: 7 } })
   const watch = await world.open('GET', `${widgets}?watch=true`)
-  const [event] = await readEvents(world, watch, 1)
+  const [event] = await readWatchEvents(world, watch, 1)
   t.match(event, { type: 'ADDED', object: { apiVersion: 'example.test/v1' } })
   watch.cancel()
   await world.close()
@@ -145,10 +145,10 @@ void t.test('an object can be read and written in any served version', async (t)
 
 void t.test('a conflicting name is not accepted until the other CRD is deleted', async (t) => {
   const world = await started()
-  await define(world, definitionOf())
+  await define(world, testDefinition())
   const names = { plural: 'gadgets', singular: 'gadget', kind: 'Widget', shortNames: ['gd'] }
   const second = `${definitions}/gadgets.example.test`
-  await world.call('POST', definitions, definitionOf({ names }))
+  await world.call('POST', definitions, testDefinition({ names }))
   await world.world.run(300)
   const refused = await world.call('GET', second)
   t.same(
@@ -165,7 +165,7 @@ void t.test('a conflicting name is not accepted until the other CRD is deleted',
 
 void t.test('deleting a CRD deletes its instances and waits for their finalizers', async (t) => {
   const world = await started('a2')
-  await define(world, definitionOf())
+  await define(world, testDefinition())
   const held = widget('held', { size: 1 })
   await world.call('POST', widgets, {
     ...held,
@@ -182,7 +182,7 @@ void t.test('deleting a CRD deletes its instances and waits for their finalizers
   await world.world.run(1_000)
   t.equal((await world.call('GET', path)).status, 404)
   t.equal((await world.call('GET', widgets)).status, 404)
-  await define(world, definitionOf())
+  await define(world, testDefinition())
   t.same((await world.call('GET', widgets)).json['items'], [], 'a recreated CRD has no instances')
   await world.close()
 })
@@ -191,7 +191,7 @@ void t.test('OpenAPI includes a CRD as soon as it is established', async (t) => 
   const world = await started()
   const before = (await world.call('GET', '/openapi/v3')).json['paths']
   t.equal(before?.['apis/example.test/v1'], undefined)
-  await define(world, definitionOf())
+  await define(world, testDefinition())
   const after = (await world.call('GET', '/openapi/v3')).json['paths']
   const url = String(after?.['apis/example.test/v1']?.['serverRelativeURL'])
   const document = (await world.call('GET', url)).json
@@ -222,7 +222,7 @@ void t.test('a CRD cannot shadow or delete a built-in resource', async (t) => {
     spec: { group: 'example.test', version: 'v1', groupPriorityMinimum: 1000, versionPriority: 10 },
   }
   t.equal((await world.call('POST', services, service)).status, 201)
-  const base = definitionOf({
+  const base = testDefinition({
     names: { plural: 'apiservices', singular: 'apiservice', kind: 'APIService' },
     more: { group: 'apiregistration.k8s.io', scope: 'Cluster' },
   })
@@ -249,7 +249,7 @@ void t.test('a CRD cannot shadow or delete a built-in resource', async (t) => {
 void t.test('the metric series of a CRD are removed with it', async (t) => {
   const world = new ServerWorld(11n)
   world.metrics = createNodeMetrics()
-  await define(await world.start(), definitionOf())
+  await define(await world.start(), testDefinition())
   await world.call('POST', widgets, widget('a', { size: 3 }))
   await world.call('GET', widgets)
   const lines = async () => (await world.call('GET', '/metrics')).text.split('\n')

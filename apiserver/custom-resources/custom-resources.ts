@@ -13,7 +13,7 @@ import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
 import { withFields } from '../../lib/api/meta/json.ts'
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
 import { isConflict, isNotFound } from '../../lib/api/meta/status.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 import type { CustomResourceDefinition, CustomResourceDefinitionNames } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
@@ -25,11 +25,11 @@ import { ownScope } from '../registry/scope.ts'
 import { updateObject } from '../registry/update.ts'
 import { kindPrefix } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
-import { cleanupFinalizer, release, removeInstances } from './cleanup.ts'
+import { definitionCleanupFinalizer, removeCleanupFinalizer, removeInstances } from './cleanup.ts'
 import { webhookConverter } from './conversion.ts'
 import type { CustomResourceParts } from './custom-resource-parts.ts'
 import { GroupQueue } from './group-queue.ts'
-import { isServed, plannedStatus } from './names.ts'
+import { isDefinitionServed, plannedStatus } from './names.ts'
 
 const definitions = anyKind(customResourceDefinitions)
 const prefix = kindPrefix(definitions)
@@ -159,7 +159,7 @@ export class CustomResources {
   }
 
   #kindsOf(definition: CustomResourceDefinition): readonly Kind[] {
-    if (!isServed(definition)) return []
+    if (!isDefinitionServed(definition)) return []
     const isTerminating = definition.metadata.deletionTimestamp !== undefined
     const convert = webhookConverter(definition, { random: this.#random, webhooks: this.#parts.webhooks })
     return customKinds(definition, { isTerminating, convert })
@@ -207,7 +207,7 @@ export class CustomResources {
   }
 
   async #reconcileStatus(name: string, definition: CustomResourceDefinition): Promise<void> {
-    const now = formatTime(this.#parts.platform.clock.wallMs())
+    const now = formatApiTime(this.#parts.platform.clock.wallMs())
     const plan = (current: CustomResourceDefinition) => plannedStatus(current, this.#namesInUse(current), now)
     if (plan(definition) === definition.status) return
     try {
@@ -255,7 +255,9 @@ export class CustomResources {
   #terminatingDefinition(name: string): CustomResourceDefinition | undefined {
     const definition = this.#known.get(name)?.definition
     const { deletionTimestamp, finalizers = [] } = definition?.metadata ?? {}
-    return deletionTimestamp !== undefined && finalizers.includes(cleanupFinalizer) ? definition : undefined
+    return deletionTimestamp !== undefined && finalizers.includes(definitionCleanupFinalizer)
+      ? definition
+      : undefined
   }
 
   async #removeInstances(
@@ -266,7 +268,7 @@ export class CustomResources {
     try {
       if (this.#hasInstances(definition))
         await removeInstances(this.#parts, storageKind(definition), name, signal)
-      else await release(this.#parts.registry, name)
+      else await removeCleanupFinalizer(this.#parts.registry, name)
     } catch (error) {
       signal.throwIfAborted()
       // Another apiserver has finished the work.

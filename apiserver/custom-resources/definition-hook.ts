@@ -11,7 +11,7 @@ import { asKind } from '../../lib/api/meta/as-kind.ts'
 import type { FieldError } from '../../lib/api/meta/field-error.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import { invalid } from '../../lib/api/meta/status.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 import type { Named } from '../../lib/api/persisted.ts'
 import type { CustomResourceDefinitionVersion } from '../../lib/api/types.ts'
 import { sleep } from '../../lib/platform/clock.ts'
@@ -34,7 +34,7 @@ export function definitionHook(parts: HookParts): ResourceHook {
       if (scope.subresource === '') await checkSchemas(parts, scope.warnings, next, previous)
       return unprepared(next)
     },
-    shapeDeletion: (object, nowMs) => markForCleanup(object, formatTime(nowMs)),
+    shapeDeletion: (object, nowMs) => markForCleanup(object, formatApiTime(nowMs)),
   }
 }
 

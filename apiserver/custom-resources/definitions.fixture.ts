@@ -47,7 +47,7 @@ export function widgetVersion(fields: Json, more: Json = {}, spec: Json = specSc
 }
 
 /** `widgets.example.test` with one version, v1. */
-export function definitionOf(parts: DefinitionParts = {}) {
+export function testDefinition(parts: DefinitionParts = {}) {
   const names = { plural: 'widgets', singular: 'widget', kind: 'Widget', shortNames: ['wd'], ...parts.names }
   return {
     apiVersion: 'apiextensions.k8s.io/v1',

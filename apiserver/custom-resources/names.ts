@@ -143,7 +143,7 @@ export function plannedStatus(
   return deepEqual(next, status) ? status : next
 }
 
-export function isServed({ status }: CustomResourceDefinition): boolean {
+export function isDefinitionServed({ status }: CustomResourceDefinition): boolean {
   return (
     isConditionTrue(status?.conditions, 'NamesAccepted') || isConditionTrue(status?.conditions, 'Established')
   )

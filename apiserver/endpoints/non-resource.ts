@@ -6,7 +6,7 @@ import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Discovery } from '../discovery/discovery.ts'
 import type { OpenApi } from '../openapi/openapi.ts'
 import type { Parts } from '../parts.ts'
-import type { Exchange } from '../pipeline/exchange.ts'
+import type { RequestExchange } from '../pipeline/exchange.ts'
 import { serveHealth } from './health.ts'
 import { serveOpenId } from './openid.ts'
 import { versionInfoOf } from './version.ts'
@@ -22,7 +22,7 @@ export interface Documents {
 export async function serveNonResource(
   parts: Parts,
   documents: Documents,
-  exchange: Exchange,
+  exchange: RequestExchange,
 ): Promise<HttpResponse> {
   const { info, signal } = exchange
   const { path, query } = info

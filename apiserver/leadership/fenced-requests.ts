@@ -33,7 +33,7 @@ export function withFencedPaths(handler: HttpHandler, canAllFence: () => boolean
   }
 }
 
-export function termOf({ headers }: Pick<HttpRequest, 'headers'>): TermId | undefined {
+export function requestTermOf({ headers }: Pick<HttpRequest, 'headers'>): TermId | undefined {
   const path = headers[termHeader]
   return path === undefined ? undefined : parseFencedPath(path)?.term
 }
@@ -44,6 +44,6 @@ export function termOf({ headers }: Pick<HttpRequest, 'headers'>): TermId | unde
  * served. @throws TermEnded; StoreError
  */
 export async function confirmTerm(terms: TermGuard, http: HttpRequest): Promise<void> {
-  const term = termOf(http)
+  const term = requestTermOf(http)
   if (term) await terms.confirm(term)
 }

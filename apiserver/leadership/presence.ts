@@ -10,10 +10,10 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { User } from '../authn/user.ts'
 import type { Parts } from '../parts.ts'
-import type { Exchange } from '../pipeline/exchange.ts'
-import { objectKey } from '../storage/keys.ts'
+import type { RequestExchange } from '../pipeline/exchange.ts'
+import { storageKeyOf } from '../storage/keys.ts'
 import { encodeForStore } from '../storage/stored-object.ts'
-import { termOf } from './fenced-requests.ts'
+import { requestTermOf } from './fenced-requests.ts'
 
 /**
  * If `response` is a leader's watch of its Lease, wraps it to report a disconnection. Returns any other
@@ -21,10 +21,10 @@ import { termOf } from './fenced-requests.ts'
  */
 export function withPresence(
   parts: Parts,
-  { http, user, signal }: Exchange,
+  { http, user, signal }: RequestExchange,
   response: HttpResponse,
 ): HttpResponse {
-  const term = termOf(http)
+  const term = requestTermOf(http)
   const { body } = response
   if (term === undefined || typeof body !== 'object' || !('read' in body)) return response
   const report = (): void =>
@@ -50,7 +50,7 @@ async function noteDisconnection({ authorizer, storage }: Parts, user: User, ter
   const { group, version, resource } = leases
   const target = { isResource: true, group, version, resource, subresource: '', namespace, name, path: '' }
   if (!(await authorizer.authorize({ user, verb: 'update', ...target })).allowed) return
-  const stored = await storage.get(objectKey(leases, namespace, name))
+  const stored = await storage.get(storageKeyOf(leases, namespace, name))
   if (stored === undefined) return
   const lease = stored.objectOf(leases)
   const record = termRecordOf(lease)

@@ -8,7 +8,7 @@ import { type TermId, termRecordOf } from '../../lib/api/coordination/leader-ter
 import { leases } from '../../lib/api/coordination/lease.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { StoreError, type TxnRequest, type TxnResponse } from '../../store/client/store-client.ts'
-import { keyBytes, objectKey } from '../storage/keys.ts'
+import { keyBytes, storageKeyOf } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 
 const rememberedMax = 64
@@ -38,7 +38,7 @@ export class TermGuard {
 
   /** Returns the revision of the Lease. @throws TermEnded; StoreError */
   async confirm(term: TermId): Promise<number> {
-    const key = objectKey(leases, term.namespace, term.leaseName)
+    const key = storageKeyOf(leases, term.namespace, term.leaseName)
     const lease = await this.#read(key)
     if (!lease || termRecordOf(lease.objectOf(leases))?.id !== term.id) {
       sometimes('storage: the write of a deposed leader is refused')
@@ -58,7 +58,7 @@ export class TermGuard {
     request: TxnRequest,
     send: (request: TxnRequest) => Promise<TxnResponse>,
   ): Promise<TxnResponse> {
-    const name = objectKey(leases, term.namespace, term.leaseName)
+    const name = storageKeyOf(leases, term.namespace, term.leaseName)
     const key = keyBytes(name)
     for (let renewals = 0; renewals < renewalsMax; renewals += 1) {
       const seen = this.#seen.get(name)

@@ -6,7 +6,7 @@
  * Source: apiextensions-apiserver pkg/controller/openapi/{builder/builder,v2/conversion}.go.
  */
 import { isObject } from '../../lib/api/meta/json.ts'
-import { preserves, type Schema } from '../../lib/api/apiextensions/json-schema.ts'
+import { preserves, type CrdSchema } from '../../lib/api/apiextensions/json-schema.ts'
 import type { Kind } from '../../lib/api/kind.ts'
 import { listMetaName, objectMetaName } from '../../lib/api/meta/schema.ts'
 import type { SchemaDialect } from './schemas.ts'
@@ -89,7 +89,7 @@ function listSchema(kind: Kind, name: string, dialect: SchemaDialect): Json {
 const combinators = new Set(['allOf', 'anyOf', 'oneOf', 'not'])
 
 /** Recursively converts a schema for publishing. Embedded resources gain apiVersion, kind and metadata. */
-function publish(schema: Schema, dialect: SchemaDialect): Json {
+function publish(schema: CrdSchema, dialect: SchemaDialect): Json {
   const isOld = dialect.version === 2
   const isOpen = isOld && (schema.nullable === true || preserves(schema))
   const result: Record<string, unknown> = {}
@@ -110,7 +110,7 @@ function publish(schema: Schema, dialect: SchemaDialect): Json {
  * document if an array has no `items`. It also rejects null as a value in an object without properties, and
  * treats a required field that is null as missing.
  */
-function v2Overrides(schema: Schema) {
+function v2Overrides(schema: CrdSchema) {
   const { type, nullable, properties, additionalProperties } = schema
   const isUntyped = nullable === true || (preserves(schema) && (type === 'object' || type === 'array'))
   const hasNullValues = isObject(additionalProperties) && additionalProperties['nullable'] === true

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Schema } from '../../lib/api/apiextensions/json-schema.ts'
-import { catalog } from '../../lib/api/catalog.ts'
+import type { CrdSchema } from '../../lib/api/apiextensions/json-schema.ts'
+import { kindCatalog } from '../../lib/api/catalog.ts'
 import { defaultFeatures } from '../../lib/api/features.ts'
 import type { Kind } from '../../lib/api/kind.ts'
 import { valueAt } from '../../lib/api/meta/json.ts'
@@ -8,7 +8,7 @@ import { KindRegistry } from '../kind-registry.ts'
 import { Descriptions } from './descriptions.ts'
 import { OpenApi } from './openapi.ts'
 
-const configMaps = catalog.filter(({ kind }) => kind === 'ConfigMap')
+const configMaps = kindCatalog.filter(({ kind }) => kind === 'ConfigMap')
 
 async function v2Definitions(kinds: readonly Kind[]): Promise<unknown> {
   const aggregator = { discovered: () => [], openApiV2: async () => [] }
@@ -31,7 +31,7 @@ const text = { type: 'string' } as const
 const nullable = { ...text, nullable: true } as const
 const object = { type: 'object' } as const
 /** A field's schema, and what kube-apiserver publishes for it. */
-const conversions: readonly (readonly [Schema, Schema])[] = [
+const conversions: readonly (readonly [CrdSchema, CrdSchema])[] = [
   [{ ...object, ...open, properties: { a: text } }, open],
   [{ type: 'array', ...open, items: text }, open],
   [

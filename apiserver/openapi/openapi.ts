@@ -25,7 +25,7 @@ import { parseAccept } from '../pipeline/negotiation.ts'
 import { customSchemas } from './custom-schemas.ts'
 import type { Descriptions } from './descriptions.ts'
 import { type DocumentV2, encodeDocument } from './protobuf-v2.ts'
-import { pathsOf, rootPath } from './paths.ts'
+import { openApiPathsOf, rootPath } from './paths.ts'
 import { listDefinition, type SchemaDialect, schemasOf } from './schemas.ts'
 
 const encoder = new TextEncoder()
@@ -151,7 +151,7 @@ export class OpenApi {
         stringifyJson({
           openapi: '3.0.0',
           info: this.#info,
-          paths: pathsOf(part.served.kinds, this.#dialect),
+          paths: openApiPathsOf(part.served.kinds, this.#dialect),
           components: { schemas: definitionsOf(part.served.kinds, this.#dialect) },
         }),
       ),
@@ -230,7 +230,7 @@ function nameOf(kind: Kind): string {
 }
 
 function fragmentOf(kinds: readonly Kind[], dialect: SchemaDialect, info?: Info): Fragment {
-  const paths = pathsOf(kinds, dialect)
+  const paths = openApiPathsOf(kinds, dialect)
   const definitions = info ? definitionsOf(kinds, dialect) : ownDefinitions(kinds, dialect)
   return encodeFragment({ ...(info ? { info } : {}), paths, definitions })
 }

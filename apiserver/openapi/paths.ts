@@ -43,7 +43,7 @@ export function rootPath(group: string, version: string): string {
   return group === '' ? `/api/${version}` : `/apis/${group}/${version}`
 }
 
-export function pathsOf(kinds: readonly Kind[], dialect: SchemaDialect): Json {
+export function openApiPathsOf(kinds: readonly Kind[], dialect: SchemaDialect): Json {
   const paths: Record<string, Json> = {}
   for (const kind of kinds) {
     const root = rootPath(kind.group, kind.version)

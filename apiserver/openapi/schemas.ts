@@ -4,7 +4,7 @@ import { withValueAt } from '../../lib/api/meta/json.ts'
 import {
   type Definition,
   definitionByGvk,
-  definitionOf,
+  schemaDefinitionOf,
   type FieldSchema,
   findDefinition,
   type ScalarKind,
@@ -46,7 +46,7 @@ const scalars: Readonly<Record<ScalarKind, Json>> = {
 /** Returns all definitions reachable from `roots`, sorted by name. */
 export function schemasOf(roots: readonly string[], dialect: SchemaDialect): Readonly<Record<string, Json>> {
   const names = reachable(roots)
-  return Object.fromEntries(names.map((name) => [name, definitionSchema(definitionOf(name), dialect)]))
+  return Object.fromEntries(names.map((name) => [name, definitionSchema(schemaDefinitionOf(name), dialect)]))
 }
 
 /** The definition of a kind's list, if the table has one. */

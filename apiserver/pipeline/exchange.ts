@@ -7,7 +7,7 @@ import type { RequestInfo } from './request-info.ts'
 import type { Parents } from '../storage/parents.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 
-export interface Exchange {
+export interface RequestExchange {
   readonly http: HttpRequest
   readonly info: RequestInfo
   readonly user: User
@@ -40,4 +40,4 @@ export interface Exchange {
 }
 
 /** Serves an authorized request. @throws ApiError */
-export type Route = (exchange: Exchange) => Promise<HttpResponse>
+export type RouteHandler = (exchange: RequestExchange) => Promise<HttpResponse>

@@ -23,7 +23,7 @@ import { type AccessAttributes, type Authorizer, forbiddenText, selectorOf } fro
 import type { BodyBudget } from './body-budget.ts'
 import { withBoundedBody } from './bounded-body.ts'
 import { errorResponse, toApiError } from './error-response.ts'
-import type { Exchange } from './exchange.ts'
+import type { RequestExchange } from './exchange.ts'
 import type { FlowControl } from './fairness/flow-control.ts'
 import type { Pacer } from './fairness/pacer.ts'
 import { impersonate } from './impersonate.ts'
@@ -49,13 +49,13 @@ export interface HandlerParts {
   readonly requestTimeoutMs: number
   /** Whether the path names a served resource. Only those appear in metric labels. */
   readonly isInstalled: (info: RequestInfo) => boolean
-  readonly route: (exchange: Exchange) => Promise<HttpResponse>
-  readonly routeUpgrade: (exchange: Exchange) => Promise<HttpResponse | HttpUpgrade>
+  readonly route: (exchange: RequestExchange) => Promise<HttpResponse>
+  readonly routeUpgrade: (exchange: RequestExchange) => Promise<HttpResponse | HttpUpgrade>
 }
 
 const noBody = new Uint8Array(0)
 
-type Route<R> = (exchange: Exchange) => Promise<R>
+type Route<R> = (exchange: RequestExchange) => Promise<R>
 
 /** A request in progress, and what is collected for its response. */
 interface RequestState {
@@ -211,7 +211,7 @@ async function admit<R extends HttpResponse | HttpUpgrade>(
 function withBody<R>(
   budget: BodyBudget,
   { http, measured, audit }: RequestState,
-  { user, signal }: Pick<Exchange, 'user' | 'signal'>,
+  { user, signal }: Pick<RequestExchange, 'user' | 'signal'>,
   execute: (body: Uint8Array) => Promise<R>,
 ): Promise<R> {
   return budget.hold(user.name, http, async (source) => {

@@ -10,7 +10,7 @@ import { dns1123SubdomainProblems } from '../../lib/api/meta/names.ts'
 import { badRequest, forbidden } from '../../lib/api/meta/status.ts'
 import { authenticatedGroup, mastersGroup, parseServiceAccountUserName, type User } from '../authn/user.ts'
 import { type AccessAttributes, type Authorizer, forbiddenText } from '../authz/authorizer.ts'
-import { type RequestHeaders, valuesOf } from '../header-values.ts'
+import { type RequestHeaders, headerValuesOf } from '../header-values.ts'
 
 const extraPrefix = 'impersonate-extra-'
 const nodePrefix = 'system:node:'
@@ -73,9 +73,9 @@ export async function impersonate(
 
 /** @throws ApiError 400 */
 function wantedUserOf(request: RequestHeaders): User | undefined {
-  const [name = ''] = valuesOf(request, 'impersonate-user')
-  const groups = valuesOf(request, 'impersonate-group')
-  const [uid = ''] = valuesOf(request, 'impersonate-uid')
+  const [name = ''] = headerValuesOf(request, 'impersonate-user')
+  const groups = headerValuesOf(request, 'impersonate-group')
+  const [uid = ''] = headerValuesOf(request, 'impersonate-uid')
   const wanted = { name, uid, groups, extra: extraOf(request) }
   if (name !== '') return wanted
   if (hasOnlyName(wanted)) return undefined
@@ -151,7 +151,7 @@ function withImpliedGroups(user: User): User {
 function extraOf(request: RequestHeaders): Readonly<Record<string, readonly string[]>> {
   const names = Object.keys(request.headers).filter((name) => name.startsWith(extraPrefix))
   return Object.fromEntries(
-    names.map((name) => [unescaped(name.slice(extraPrefix.length)), valuesOf(request, name)]),
+    names.map((name) => [unescaped(name.slice(extraPrefix.length)), headerValuesOf(request, name)]),
   )
 }
 

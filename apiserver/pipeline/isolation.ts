@@ -9,7 +9,7 @@ import { livenessClock, sleep } from '../../lib/platform/clock.ts'
 import { deadlinesMs, StallRecord } from '../../lib/platform/timeouts/liveness.ts'
 import type { Parts } from '../parts.ts'
 import { errorResponse } from './error-response.ts'
-import type { Route } from './exchange.ts'
+import type { RouteHandler } from './exchange.ts'
 
 /**
  * Wraps `route` so that it refuses requests while the store is unreachable. A restart of the whole store
@@ -17,8 +17,8 @@ import type { Route } from './exchange.ts'
  */
 export function withIsolationCheck(
   { platform, store, cachers, tasks, readiness }: Parts,
-  route: Route,
-): Route {
+  route: RouteHandler,
+): RouteHandler {
   const clock = livenessClock(platform.clock)
   const contact = new StallRecord(clock)
   let isIsolated = false

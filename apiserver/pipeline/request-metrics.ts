@@ -6,7 +6,7 @@
  */
 import type { Clock } from '../../lib/platform/clock.ts'
 import { extend } from '../../lib/platform/collections/extend.ts'
-import type { Labels, Metrics } from '../../lib/platform/metrics.ts'
+import type { MetricLabels, Metrics } from '../../lib/platform/metrics.ts'
 import type { HttpRequest, HttpResponse, HttpUpgrade } from '../../lib/platform/network.ts'
 import { isLongRunning } from './long-running.ts'
 import type { RequestInfo } from './request-info.ts'
@@ -160,7 +160,7 @@ export class RequestMetrics {
   }
 }
 
-type RequestLabels = Labels & {
+type RequestLabels = MetricLabels & {
   readonly verb: string
   readonly group: string
   readonly resource: string

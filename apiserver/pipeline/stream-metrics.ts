@@ -1,6 +1,6 @@
 /** Metrics of open watches, logs and connections, with upstream's names. */
 import { protobufMediaType } from '../../lib/api/meta/codec.ts'
-import type { Labels, Metrics } from '../../lib/platform/metrics.ts'
+import type { MetricLabels, Metrics } from '../../lib/platform/metrics.ts'
 import type { HttpResponse, HttpUpgrade } from '../../lib/platform/network.ts'
 import { followBody } from './follow-body.ts'
 
@@ -10,8 +10,8 @@ const kilobyte = 1024
 /** The open streams that have the same labels. */
 interface Streams {
   count: number
-  readonly labels: Labels
-  readonly eventLabels: Labels
+  readonly labels: MetricLabels
+  readonly eventLabels: MetricLabels
 }
 
 export class StreamMetrics {
@@ -44,7 +44,7 @@ export class StreamMetrics {
   }
 
   /** Wraps the response to track it until it ends. */
-  follow<R extends HttpResponse | HttpUpgrade>(response: R, labels: Labels): R {
+  follow<R extends HttpResponse | HttpUpgrade>(response: R, labels: MetricLabels): R {
     const key = JSON.stringify(labels)
     const streams = this.#streamsOf(key, labels)
     streams.count += 1
@@ -68,7 +68,7 @@ export class StreamMetrics {
     return followBody(response, { onChunk, onEnd })
   }
 
-  #streamsOf(key: string, labels: Labels): Streams {
+  #streamsOf(key: string, labels: MetricLabels): Streams {
     const { group = '', version = '', resource = '' } = labels
     const streams = this.#open.get(key) ?? { count: 0, labels, eventLabels: { group, version, resource } }
     this.#open.set(key, streams)

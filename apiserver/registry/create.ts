@@ -6,7 +6,7 @@
  * If a generated name collides, the create is retried with a new one.
  */
 import type { KubeObject } from '../../lib/api/kind.ts'
-import { judge } from '../../lib/api/leniency.ts'
+import { refusingErrors } from '../../lib/api/leniency.ts'
 import { withReturnedFields } from '../../lib/api/meta/go-form.ts'
 import { fieldOf, isObject, withFields } from '../../lib/api/meta/json.ts'
 import { generateName } from '../../lib/api/meta/names.ts'
@@ -23,7 +23,7 @@ import {
 import { assert } from '../../lib/platform/assert.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import type { Attributes } from '../admission/plugin.ts'
-import { objectKey } from '../storage/keys.ts'
+import { storageKeyOf } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { commonProblems, defaulted, gated } from './universal-rules.ts'
 import { toStorage } from './conversion.ts'
@@ -52,7 +52,7 @@ export async function createObject(
   const isGenerated = givenName === '' && base !== ''
   for (let draw = 1; ; draw += 1) {
     const name = isGenerated ? generateName(base, parts.random) : givenName
-    const outcome = await createOnce(parts, scope, isGenerated ? withMetadata(given, { name }) : given)
+    const outcome = await createIfAbsent(parts, scope, isGenerated ? withMetadata(given, { name }) : given)
     if (outcome) return outcome
     if (!isGenerated) throw alreadyExists(scope.kind, name)
     if (draw >= nameAttemptsMax) throw generatedNameTaken(scope.kind, name)
@@ -60,7 +60,7 @@ export async function createObject(
 }
 
 /** Returns undefined if the name already exists. */
-export async function createOnce(
+export async function createIfAbsent(
   parts: RegistryParts,
   scope: WriteScope,
   given: KubeObject,
@@ -88,7 +88,7 @@ export async function createOnce(
   })
   if (scope.dryRun) {
     await scope.parents?.confirm()
-    const key = objectKey(scope.kind, scope.namespace, prepared.object.metadata.name)
+    const key = storageKeyOf(scope.kind, scope.namespace, prepared.object.metadata.name)
     return (await parts.storage.get(key)) ? undefined : { object: prepared.object, created: true }
   }
   return stored && (await writtenOutcome(scope.kind, stored, true))
@@ -117,7 +117,7 @@ async function prepareCreate(
   const filled = fillSystemFields(parts, kind, ensureNamespace(scope, admitted))
   const prepared = kind.prepareForCreate(gated(features, scope, filled), features)
   const object = defaulted(parts.hooks, kind, prepared)
-  const problems = judge(features, scope, (release) => [
+  const problems = refusingErrors(features, scope, (release) => [
     ...commonProblems(kind, object, release),
     ...kind.validate(object, release, scope.onCost),
     ...(kind.validateCreate?.(object, release) ?? []),
@@ -178,7 +178,7 @@ async function writeNew(
   scope: WriteScope,
   object: Validated,
 ): Promise<StoredObject | undefined> {
-  const key = objectKey(scope.kind, scope.namespace, object.metadata.name)
+  const key = storageKeyOf(scope.kind, scope.namespace, object.metadata.name)
   const value = encodeForStore(await toStorage(scope.kind, object))
   const { term, parents, lap } = scope
   const put = async () =>

@@ -1,14 +1,14 @@
 import t from 'tap'
 import { findKind } from '../../lib/api/catalog.ts'
 import { defined } from '../../lib/platform/assert.ts'
-import { type DeleteOptions, isDeletable, planDeletion } from './deletion.ts'
+import { type DeletionOptions, isDeletable, planDeletion } from './deletion.ts'
 
 const nowMs = Date.parse('2026-01-01T00:00:00Z')
 const pods = defined(findKind('', 'v1', 'pods'), 'pods')
 const namespaces = defined(findKind('', 'v1', 'namespaces'), 'namespaces')
 const deployments = defined(findKind('apps', 'v1', 'deployments'), 'deployments')
 
-const plain: DeleteOptions = {
+const plain: DeletionOptions = {
   gracePeriodSeconds: undefined,
   propagationPolicy: undefined,
   preconditions: {},
@@ -21,7 +21,7 @@ function pod(spec: object, metadata: object = {}, status: object = {}) {
 void t.test('pod deletion depends on the node, phase, grace period and earlier deletes', (t) => {
   const running = { nodeName: 'n1', terminationGracePeriodSeconds: 20 }
   const deleting = { deletionTimestamp: '2026-01-01T00:00:20Z', deletionGracePeriodSeconds: 20 }
-  const rows: readonly (readonly [string, ReturnType<typeof pod>, Partial<DeleteOptions>, string])[] = [
+  const rows: readonly (readonly [string, ReturnType<typeof pod>, Partial<DeletionOptions>, string])[] = [
     ['not scheduled', pod({}), {}, 'mark-and-remove'],
     ['scheduled', pod(running), {}, 'mark 20'],
     ['scheduled, default grace', pod({ nodeName: 'n1' }), {}, 'mark 30'],
@@ -71,7 +71,7 @@ void t.test('the propagation policy is recorded as a finalizer', (t) => {
   })
   const finalizersAfter = (
     before: readonly string[],
-    propagationPolicy: DeleteOptions['propagationPolicy'],
+    propagationPolicy: DeletionOptions['propagationPolicy'],
   ) => {
     const plan = planDeletion(deployments, object(before), { ...plain, propagationPolicy }, nowMs)
     return plan.action === 'mark' ? (plan.object.metadata.finalizers ?? []) : plan.action

@@ -19,7 +19,7 @@ import { assert } from '../../lib/platform/assert.ts'
 import { formatTime, parseTime } from '../../lib/platform/clock.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { TermEnded } from '../leadership/term-guard.ts'
-import { objectKey } from '../storage/keys.ts'
+import { storageKeyOf } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { readStored, toStorage } from './conversion.ts'
 import { hookKey } from './hooks.ts'
@@ -29,7 +29,7 @@ import { attributesOf, type WriteScope } from './scope.ts'
 
 export type Propagation = 'Orphan' | 'Background' | 'Foreground'
 
-export interface DeleteOptions {
+export interface DeletionOptions {
   readonly gracePeriodSeconds: number | undefined
   readonly propagationPolicy: Propagation | undefined
   readonly preconditions: { readonly uid?: string | undefined; readonly resourceVersion?: string | undefined }
@@ -62,9 +62,9 @@ export async function deleteObject(
   parts: RegistryParts,
   scope: WriteScope,
   name: string,
-  options: DeleteOptions,
+  options: DeletionOptions,
 ): Promise<DeleteOutcome> {
-  const key = objectKey(scope.kind, scope.namespace, name)
+  const key = storageKeyOf(scope.kind, scope.namespace, name)
   const warning = scope.kind.orphansByDefault?.warning
   if (warning && options.propagationPolicy === undefined) scope.warnings.push(warning)
   let stored = scope.prefetched?.key === key ? scope.prefetched : await parts.storage.get(key)
@@ -107,7 +107,10 @@ export async function deleteObject(
  * Whether the object is in a grace period that this request would not shorten. Such a request has no effect,
  * and does not reach admission.
  */
-function isGracePending({ metadata }: KubeObject, { gracePeriodSeconds = Infinity }: DeleteOptions): boolean {
+function isGracePending(
+  { metadata }: KubeObject,
+  { gracePeriodSeconds = Infinity }: DeletionOptions,
+): boolean {
   const current = metadata.deletionGracePeriodSeconds ?? 0
   return current > 0 && (gracePeriodSeconds < 0 ? 1 : gracePeriodSeconds) >= current
 }
@@ -116,13 +119,13 @@ function isGracePending({ metadata }: KubeObject, { gracePeriodSeconds = Infinit
  * Adds the effective grace period to the options of an object's first deletion, so that admission sees it, as
  * in kube-apiserver.
  */
-function withGracePeriod(kind: Kind, object: KubeObject, options: DeleteOptions): DeleteOptions {
+function withGracePeriod(kind: Kind, object: KubeObject, options: DeletionOptions): DeletionOptions {
   if (kind.gracePeriodSeconds === undefined || object.metadata.deletionTimestamp !== undefined) return options
   return { ...options, gracePeriodSeconds: gracePeriodOf(kind, object, options) }
 }
 
 /** Omits unset options. */
-function specifiedOptions({ preconditions, ...options }: DeleteOptions): JsonObject {
+function specifiedOptions({ preconditions, ...options }: DeletionOptions): JsonObject {
   const hasPreconditions = preconditions.uid !== undefined || preconditions.resourceVersion !== undefined
   return deepClone(hasPreconditions ? { ...options, preconditions } : options)
 }
@@ -135,7 +138,7 @@ function specifiedOptions({ preconditions, ...options }: DeleteOptions): JsonObj
 export function planDeletion(
   kind: Kind,
   object: KubeObject,
-  options: DeleteOptions,
+  options: DeletionOptions,
   nowMs: number,
 ): DeletionPlan {
   // A grace period of 0 means that an earlier deletion is about to remove this pod. Do not prevent that by
@@ -195,7 +198,7 @@ function plannedFinalizers(
   return others
 }
 
-function gracePeriodOf(kind: Kind, object: KubeObject, options: DeleteOptions): number {
+function gracePeriodOf(kind: Kind, object: KubeObject, options: DeletionOptions): number {
   const own = kind.gracePeriodSeconds?.(object)
   if (own === undefined) return 0
   const requested = options.gracePeriodSeconds ?? own
@@ -228,7 +231,7 @@ export function checkPreconditions(
   kind: Kind,
   name: string,
   object: Persisted<KubeObject>,
-  options: DeleteOptions,
+  options: DeletionOptions,
 ): void {
   const { uid, resourceVersion } = options.preconditions
   if (uid !== undefined && uid !== object.metadata.uid)

@@ -50,7 +50,7 @@ export function isAllocatable(range: IpRange, address: IpAddress): boolean {
 }
 
 /** The size of the range for allocation purposes, including its first and last addresses. */
-export function countOf({ block }: IpRange): number {
+export function addressCountOf({ block }: IpRange): number {
   const size = sizeOfBlock(block)
   return Number(size < allocatableMax ? size : allocatableMax)
 }
@@ -66,5 +66,5 @@ export function firstAddress(range: IpRange): string {
 
 /** The size of the band reserved for static allocation: min(max(16, size/16), 256). See KEP-3070. */
 export function staticOffset(range: IpRange): number {
-  return Math.min(Math.max(16, Math.floor(countOf(range) / 16)), 256)
+  return Math.min(Math.max(16, Math.floor(addressCountOf(range) / 16)), 256)
 }

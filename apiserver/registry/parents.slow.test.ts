@@ -3,9 +3,9 @@ import t from 'tap'
 import { sleep } from '../../lib/platform/clock.ts'
 import type { HttpRequest } from '../../lib/platform/network.ts'
 import { prefixEnd } from '../../store/client/store-client.ts'
-import { definitionOf, widgetVersion } from '../custom-resources/definitions.fixture.ts'
+import { testDefinition, widgetVersion } from '../custom-resources/definitions.fixture.ts'
 import { readBody } from '../pipeline/read-body.ts'
-import { type Body, type Reply, ServerWorld } from '../server.fixture.ts'
+import { type Body, type TestResponse, ServerWorld } from '../server.fixture.ts'
 import { keyBytes, keyText } from '../storage/keys.ts'
 
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
@@ -23,7 +23,7 @@ function widget(name: string, spec: object, metadata: object = {}) {
   return { apiVersion: 'example.test/v1', kind: 'Widget', metadata: { name, ...metadata }, spec }
 }
 
-async function must(reply: Promise<Reply>): Promise<Reply> {
+async function must(reply: Promise<TestResponse>): Promise<TestResponse> {
   const { status, text } = await reply
   if (status >= 300) throw new Error(text)
   return reply
@@ -55,7 +55,7 @@ async function started() {
   const configurations = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations'
   await must(world.call('POST', configurations, { metadata: { name: 'slow' }, webhooks: [webhook] }))
   await createTeam(world)
-  await must(world.call('POST', definitions, definitionOf()))
+  await must(world.call('POST', definitions, testDefinition()))
   await world.world.run(500)
   await must(world.call('POST', widgets, widget('plain', { size: 1 })))
   /** Sends a request, runs `change` while the request waits in admission, and returns the reply. */
@@ -74,7 +74,7 @@ function stallWatches({ store }: ServerWorld): void {
   store.supportsProgress = false
 }
 
-function createTeam(world: ServerWorld): Promise<Reply> {
+function createTeam(world: ServerWorld): Promise<TestResponse> {
   return must(world.call('POST', '/api/v1/namespaces', { metadata: { name: 'team' } }))
 }
 
@@ -170,7 +170,7 @@ const definitionChanges: readonly (readonly [string, (world: ServerWorld) => Pro
   ['gone', removeDefinition, 404],
   [
     'replaced',
-    (world) => removeDefinition(world).then(() => world.call('POST', definitions, definitionOf())),
+    (world) => removeDefinition(world).then(() => world.call('POST', definitions, testDefinition())),
     404,
   ],
 ]

@@ -22,7 +22,7 @@ import type { Clock } from '../../lib/platform/clock.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Random } from '../../lib/platform/random.ts'
-import { objectKey } from '../storage/keys.ts'
+import { storageKeyOf } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import { Allocator, type Claim, type Owner } from './allocations.ts'
 import type { Prepared, ResourceHook, Validated } from './hooks.ts'
@@ -69,7 +69,7 @@ interface Ledger {
 export function serviceHook(parts: ServiceHookParts): ResourceHook {
   const shared = { ...parts, nowMs: () => parts.clock.wallMs() }
   const isHeld = async (owner: Owner, item: string) => {
-    const stored = await parts.storage.get(objectKey(services, owner.namespace, owner.name))
+    const stored = await parts.storage.get(storageKeyOf(services, owner.namespace, owner.name))
     const { metadata, spec } = stored ? asKind('Service', stored.object()) : {}
     return metadata?.uid === owner.uid && [...(spec?.clusterIPs ?? []), ...portItems(spec)].includes(item)
   }

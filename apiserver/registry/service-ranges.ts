@@ -8,10 +8,10 @@ import { ipAddresses, isOfService } from '../../lib/api/networking/ip-address.ts
 import { defaultServiceCidrName, serviceCIDRs } from '../../lib/api/networking/service-cidr.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Random } from '../../lib/platform/random.ts'
-import { kindPrefix, objectKey } from '../storage/keys.ts'
+import { kindPrefix, storageKeyOf } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import type { Parent } from '../storage/parents.ts'
-import { addressAt, countOf, type IpRange, staticOffset } from './ip-range.ts'
+import { addressAt, addressCountOf, type IpRange, staticOffset } from './ip-range.ts'
 
 const randomAttemptsMax = 64
 
@@ -46,7 +46,7 @@ export async function addedRanges(storage: ObjectStorage, family: IpFamily): Pro
 
 /** Whether a user-created IPAddress object reserves the address. @throws StoreError */
 export async function isReserved(storage: ObjectStorage, address: string): Promise<boolean> {
-  const stored = await storage.get(objectKey(ipAddresses, '', address))
+  const stored = await storage.get(storageKeyOf(ipAddresses, '', address))
   return stored !== undefined && !isOfService(stored.object())
 }
 
@@ -57,11 +57,12 @@ export async function isReserved(storage: ObjectStorage, address: string): Promi
 export function* addressesToTry(ranges: readonly IpRange[], random: Random): Generator<string> {
   for (let draw = 0; draw < randomAttemptsMax; draw += 1) {
     for (const range of ranges) {
-      const dynamic = countOf(range) - 1 - staticOffset(range)
+      const dynamic = addressCountOf(range) - 1 - staticOffset(range)
       if (dynamic > draw) yield addressAt(range, staticOffset(range) + random.int(dynamic))
     }
   }
   for (const range of ranges) {
-    for (let at = range === ranges[0] ? 2 : 1; at < countOf(range) - 1; at += 1) yield addressAt(range, at)
+    for (let at = range === ranges[0] ? 2 : 1; at < addressCountOf(range) - 1; at += 1)
+      yield addressAt(range, at)
   }
 }

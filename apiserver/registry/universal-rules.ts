@@ -2,7 +2,7 @@
 import type { Features } from '../../lib/api/features.ts'
 import { withGatesApplied, withoutGatedDefaults } from '../../lib/api/gated-fields.ts'
 import type { Kind, KubeObject } from '../../lib/api/kind.ts'
-import type { Problems } from '../../lib/api/meta/field-checks.ts'
+import type { FieldErrors } from '../../lib/api/meta/field-checks.ts'
 import { metadataProblems } from '../../lib/api/meta/metadata-validation.ts'
 import { strictAddressProblems } from '../../lib/api/strict-addresses.ts'
 import { hookKey, type ResourceHooks } from './hooks.ts'
@@ -30,7 +30,7 @@ export function gated(
   return isCustom(kind) ? object : withGatesApplied(features, object, { previous, warnings })
 }
 
-export function commonProblems(kind: Kind, object: KubeObject, features: Features): Problems {
+export function commonProblems(kind: Kind, object: KubeObject, features: Features): FieldErrors {
   const problems = metadataProblems(kind, object, features)
   return isCustom(kind) ? problems : [...problems, ...strictAddressProblems(object, features)]
 }

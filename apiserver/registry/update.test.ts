@@ -1,5 +1,5 @@
 import t from 'tap'
-import { definitionOf, widgetVersion } from '../custom-resources/definitions.fixture.ts'
+import { testDefinition, widgetVersion } from '../custom-resources/definitions.fixture.ts'
 import { ServerWorld } from '../server.fixture.ts'
 
 const configMaps = '/api/v1/namespaces/default/configmaps'
@@ -91,7 +91,7 @@ void t.test('a stored CEL rule that Kubernetes lacks is still enforced', async (
     properties: { size: { type: 'integer', 'x-kubernetes-validations': rules } },
   }
   const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
-  const definition = JSON.stringify(definitionOf({ versions: [widgetVersion({ name: 'v1' }, {}, schema)] }))
+  const definition = JSON.stringify(testDefinition({ versions: [widgetVersion({ name: 'v1' }, {}, schema)] }))
   t.equal((await world.call('POST', definitions, definition)).status, 422)
   const { text } = await world.call(
     'POST',

@@ -10,18 +10,18 @@
  */
 import type { Features } from '../../lib/api/features.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
-import { judge } from '../../lib/api/leniency.ts'
+import { refusingErrors } from '../../lib/api/leniency.ts'
 import { withReturnedFields } from '../../lib/api/meta/go-form.ts'
 import { inFormOf } from '../../lib/api/meta/same-form.ts'
 import { ApiError, conflict, invalid, notFound } from '../../lib/api/meta/status.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { Attributes } from '../admission/plugin.ts'
-import { objectKey } from '../storage/keys.ts'
+import { storageKeyOf } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { commonProblems, defaulted, gated } from './universal-rules.ts'
 import { isStoredForm, readStored, toStorage } from './conversion.ts'
-import { createOnce, leaseOf } from './create.ts'
+import { createIfAbsent, leaseOf } from './create.ts'
 import { isDeletable } from './deletion.ts'
 import { recordManager } from './field-managers.ts'
 import { hookKey, type Prepared, unprepared, type Validated, withHook } from './hooks.ts'
@@ -43,7 +43,7 @@ import { admitting, attributesOf, type WriteOutcome, type WriteScope, writtenOut
 const conflictsMax = 30
 
 /** Computes the new object from the current one. Called again after a conflict. */
-export interface Change {
+export interface ObjectUpdate {
   readonly apply: (current: Persisted<KubeObject>) => KubeObject | Promise<KubeObject>
   /** Supports create-on-update. If undefined, a missing object is a 404. */
   readonly createIfMissing?: (() => KubeObject | Promise<KubeObject>) | undefined
@@ -54,9 +54,9 @@ export async function updateObject(
   parts: RegistryParts,
   scope: WriteScope,
   name: string,
-  change: Change,
+  change: ObjectUpdate,
 ): Promise<WriteOutcome> {
-  const key = objectKey(scope.kind, scope.namespace, name)
+  const key = storageKeyOf(scope.kind, scope.namespace, name)
   const prefetched = scope.prefetched?.key === key ? scope.prefetched : undefined
   const cached = prefetched || scope.dryRun ? undefined : parts.cachers.peek(scope.kind, key)
   let stored = prefetched ?? cached ?? (await parts.storage.get(key))
@@ -78,7 +78,7 @@ interface Attempt {
   readonly stored: StoredObject
   /** Whether `stored` came from the watch cache. */
   readonly isCached: boolean
-  readonly change: Change
+  readonly change: ObjectUpdate
 }
 
 type AttemptResult =
@@ -91,7 +91,7 @@ async function createMissing(
   { name, key, change }: Pick<Attempt, 'name' | 'key' | 'change'>,
 ): Promise<AttemptResult> {
   if (!change.createIfMissing) throw notFound(scope.kind, name)
-  const outcome = await createOnce(parts, scope, await change.createIfMissing())
+  const outcome = await createIfAbsent(parts, scope, await change.createIfMissing())
   return outcome ? { outcome } : { outcome, found: await parts.storage.get(key) }
 }
 
@@ -156,7 +156,7 @@ async function prepareUpdate(
   const formed = allowed === requested ? allowed : inFormOf(kind.definition, allowed, current)
   const shaped = shapeOf(parts, scope, formed, current)
   const object = bumpGeneration(scope, defaulted(parts.hooks, kind, shaped), current)
-  const problems = judge(parts.features, scope, (release) => [
+  const problems = refusingErrors(parts.features, scope, (release) => [
     ...addedProblems(commonProblems(kind, object, release), () => commonProblems(kind, current, release)),
     ...metadataUpdateProblems(object, current),
     ...problemsOf(release, scope, object, current),

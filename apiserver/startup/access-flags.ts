@@ -15,7 +15,12 @@ import { readFlagFile } from '../../lib/component/flag-file.ts'
 import { type SignMethod, signMethods } from '../../lib/platform/crypto.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import { readKubeconfig } from '../../lib/component/api-access.ts'
-import { parseBoolean, invalidFlag, parseDurationFlag, parsed } from '../../lib/component/component-flags.ts'
+import {
+  parseBoolean,
+  invalidFlag,
+  parseDurationFlag,
+  parseFlagValue,
+} from '../../lib/component/component-flags.ts'
 
 const authorizationModes = [...plainModes, 'ABAC', 'Webhook'] as const
 type AuthorizationMode = (typeof authorizationModes)[number]
@@ -206,7 +211,9 @@ async function readAuthentication(
   const config =
     configText === undefined
       ? undefined
-      : parsed('--authentication-config', () => parseAuthenticationConfiguration(configText, ownIssuer))
+      : parseFlagValue('--authentication-config', () =>
+          parseAuthenticationConfiguration(configText, ownIssuer),
+        )
   const { authenticationTokenWebhookConfigFile: webhookFile, authenticationTokenWebhookVersion } = flags
   const webhook =
     webhookFile === undefined
@@ -257,7 +264,7 @@ async function readAuthorization(files: Files, flags: AccessFlags): Promise<read
   for (const type of chosen) {
     if (type === 'ABAC') {
       const text = readFlagFile(files, policyFlag, policyFile ?? '')
-      authorizers.push({ type, policies: parsed(policyFlag, () => parseAbacPolicies(text)) })
+      authorizers.push({ type, policies: parseFlagValue(policyFlag, () => parseAbacPolicies(text)) })
     } else if (type === 'Webhook') {
       const version = flags.authorizationWebhookVersion
       authorizers.push({
@@ -279,7 +286,7 @@ async function readAuthorizers(files: Files, path: string): Promise<readonly Aut
   const flag = '--authorization-config'
   const text = readFlagFile(files, flag, path)
   const authorizers: AuthorizerConfig[] = []
-  for (const authorizer of parsed(flag, () => parseAuthorizationConfiguration(text))) {
+  for (const authorizer of parseFlagValue(flag, () => parseAuthorizationConfiguration(text))) {
     if (authorizer.type === 'Webhook') {
       const { kubeconfigFile, ...rules } = authorizer
       authorizers.push({ ...(await readWebhook(files, flag, kubeconfigFile, rules.version)), ...rules })

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import type { ApiserverConfig } from '../index.ts'
 import { readFlagFile } from '../../lib/component/flag-file.ts'
-import { featuresOf } from '../../lib/component/feature-flags.ts'
+import { featuresOfFlags } from '../../lib/component/feature-flags.ts'
 import type { Files } from '../../lib/platform/files.ts'
 
 export interface AccountKeyFlags {
@@ -23,7 +23,7 @@ export function checkAccountKeyFlags(command: Command): void {
     command.error(
       '--service-account-signing-endpoint must be an absolute path; abstract sockets are not supported',
     )
-  else if (!featuresOf(command.opts()).gates.ExternalServiceAccountTokenSigner)
+  else if (!featuresOfFlags(command.opts()).gates.ExternalServiceAccountTokenSigner)
     command.error(
       '--service-account-signing-endpoint needs the feature gate ExternalServiceAccountTokenSigner',
     )

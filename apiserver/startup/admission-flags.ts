@@ -4,7 +4,7 @@ import { type AdmissionOptions, admissionPluginNames, parseAdmissionConfiguratio
 import { pathRelativeTo, readFlagFile } from '../../lib/component/flag-file.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import { integer } from '../../lib/component/integer-flag.ts'
-import { invalidFlag, parsed } from '../../lib/component/component-flags.ts'
+import { invalidFlag, parseFlagValue } from '../../lib/component/component-flags.ts'
 
 export interface AdmissionFlags {
   readonly admissionControlConfigFile?: string
@@ -58,5 +58,5 @@ export function readAdmission(files: Files, flags: AdmissionFlags): AdmissionOpt
   if (path === undefined) return { enabled, disabled }
   const text = readFlagFile(files, flag, path)
   const readNext = (name: string) => readFlagFile(files, flag, pathRelativeTo(path, name))
-  return { enabled, disabled, ...parsed(flag, () => parseAdmissionConfiguration(text, readNext)) }
+  return { enabled, disabled, ...parseFlagValue(flag, () => parseAdmissionConfiguration(text, readNext)) }
 }

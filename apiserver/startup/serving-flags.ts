@@ -5,7 +5,7 @@ import { readFlagFile } from '../../lib/component/flag-file.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import { integer } from '../../lib/component/integer-flag.ts'
 import { readWebhook } from './access-flags.ts'
-import { invalidFlag, parseDurationFlag, parsed } from '../../lib/component/component-flags.ts'
+import { invalidFlag, parseDurationFlag, parseFlagValue } from '../../lib/component/component-flags.ts'
 
 const count = integer(0, 999_999_999)
 
@@ -113,7 +113,7 @@ async function readAudit(
       ? undefined
       : await readWebhook(files, '--audit-webhook-config-file', auditWebhookConfigFile, 'v1')
   return {
-    policy: parsed('--audit-policy-file', () => parseAuditPolicy(text)),
+    policy: parseFlagValue('--audit-policy-file', () => parseAuditPolicy(text)),
     log:
       path === undefined
         ? undefined

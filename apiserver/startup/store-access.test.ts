@@ -1,13 +1,13 @@
 import { Command } from 'commander'
 import t from 'tap'
-import { type StoreFlags } from './store-connection.ts'
+import { type StoreConnectionFlags } from './store-connection.ts'
 import { addStoreFlags } from './store-access.ts'
 import { describeStore, parseServers } from './store-servers.ts'
 
-function flagsOf(...args: readonly string[]): StoreFlags {
+function flagsOf(...args: readonly string[]): StoreConnectionFlags {
   const command = addStoreFlags(new Command().exitOverride())
   command.configureOutput({ writeErr: () => {} })
-  return command.parse([...args], { from: 'user' }).opts<StoreFlags>()
+  return command.parse([...args], { from: 'user' }).opts<StoreConnectionFlags>()
 }
 
 void t.test('the scheme of --etcd-servers selects the protocol', (t) => {

@@ -20,7 +20,7 @@ export interface StoreServers {
   readonly addresses: readonly Address[]
 }
 
-export interface StoreFlags {
+export interface StoreConnectionFlags {
   readonly etcdServers: StoreServers
   readonly etcdCafile?: string
   readonly etcdCertfile?: string
@@ -31,7 +31,7 @@ export interface StoreFlags {
 /** `tls` is the result of `readStoreTls`. */
 export function openStore(
   platform: Platform,
-  flags: StoreFlags,
+  flags: StoreConnectionFlags,
   tls: Partial<TlsIdentity> | undefined,
 ): StoreClient {
   const { scheme, addresses: endpoints } = flags.etcdServers
@@ -44,7 +44,7 @@ export function openStore(
 }
 
 /** Reads the TLS files that the flags name. @throws CliError */
-export function readStoreTls(files: Files, flags: StoreFlags): Partial<TlsIdentity> | undefined {
+export function readStoreTls(files: Files, flags: StoreConnectionFlags): Partial<TlsIdentity> | undefined {
   const { etcdCafile: ca, etcdCertfile: certificate, etcdKeyfile: key } = flags
   if (ca === undefined && certificate === undefined && key === undefined) return undefined
   return {

@@ -2,10 +2,12 @@
 import { InvalidArgumentError } from 'commander'
 import { parseAddress } from '../../lib/component/component-flags.ts'
 import { formatAddress } from '../../lib/platform/network.ts'
-import type { Scheme, StoreFlags, StoreServers } from './store-connection.ts'
+import type { Scheme, StoreConnectionFlags, StoreServers } from './store-connection.ts'
 
 /** Describes the store for `/status`. */
-export function describeStore({ etcdServers: { scheme, addresses } }: Pick<StoreFlags, 'etcdServers'>) {
+export function describeStore({
+  etcdServers: { scheme, addresses },
+}: Pick<StoreConnectionFlags, 'etcdServers'>) {
   return {
     protocol: scheme === 'skedia' ? 'native' : 'etcd',
     servers: addresses.map((address) => `${scheme}://${formatAddress(address)}`),

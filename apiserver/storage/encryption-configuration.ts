@@ -4,9 +4,9 @@
  * Source: k8s.io/apiserver pkg/apis/apiserver/validation/validation_encryption.go and
  * pkg/server/options/encryptionconfig/config.go.
  */
-import { durationAt, listAt, objectAt, textAt } from '../../lib/api/meta/file-fields.ts'
+import { durationAt, listAt, objectAt, fileTextAt } from '../../lib/api/meta/file-fields.ts'
 import { fieldOf } from '../../lib/api/meta/json.ts'
-import { configurationOf } from '../configuration-file.ts'
+import { parseConfigurationFile } from '../configuration-file.ts'
 
 /** A provider and its key. `identity` stores plaintext. */
 export type StorageKey = { readonly provider: 'identity' } | LocalKey | KmsPlugin
@@ -43,7 +43,7 @@ const withoutApi = ['apiserveripinfo', 'serviceipallocations', 'servicenodeporta
 
 /** @throws Error naming the invalid field */
 export function parseEncryptionConfiguration(text: string): readonly EncryptionRule[] {
-  const root = configurationOf(text, 'EncryptionConfiguration', ['resources'])
+  const root = parseConfigurationFile(text, 'EncryptionConfiguration', ['resources'])
   if (root['apiVersion'] !== version) throw new Error(`apiVersion: must be ${version}`)
   const rules = filled(root['resources'], 'resources').map((item, index) =>
     ruleAt(item, `resources[${index}]`),
@@ -69,7 +69,7 @@ function ruleAt(value: unknown, at: string): EncryptionRule {
 }
 
 function resourceAt(value: unknown, at: string): string {
-  const name = textAt(value, at)
+  const name = fileTextAt(value, at)
   if (name === '*') throw new Error(`${at}: use "*." for the core group, "*.*" for all resources`)
   if (name.endsWith('.extensions')) throw new Error(`${at}: the extensions group has been removed`)
   if (name === 'events.events.k8s.io') throw new Error(`${at}: use events, which holds the same objects`)
@@ -123,9 +123,9 @@ function pluginAt(value: unknown, at: string): KmsPlugin {
   if (fieldOf(value, 'apiVersion') !== 'v2')
     throw new Error(`${at}.apiVersion: must be v2; KMS v1 is deprecated and not served`)
   const fields = objectAt(value, at, ['apiVersion', 'name', 'endpoint', 'timeout'])
-  const name = textAt(fields['name'], `${at}.name`)
+  const name = fileTextAt(fields['name'], `${at}.name`)
   if (name.includes(':')) throw new Error(`${at}.name: must not contain ":", found ${name}`)
-  const endpoint = textAt(fields['endpoint'], `${at}.endpoint`)
+  const endpoint = fileTextAt(fields['endpoint'], `${at}.endpoint`)
   if (!/^unix:\/\/\/[^@]/.test(endpoint))
     throw new Error(`${at}.endpoint: must name a socket file, like unix:///run/kms.sock, found ${endpoint}`)
   const timeoutMs = durationAt(fields['timeout'] ?? '3s', `${at}.timeout`)
@@ -138,12 +138,12 @@ function keyAt(
   lengths: readonly number[],
 ): { readonly name: string; readonly secret: Uint8Array } {
   const fields = objectAt(value, at, ['name', 'secret'])
-  const text = textAt(fields['secret'], `${at}.secret`)
+  const text = fileTextAt(fields['secret'], `${at}.secret`)
   if (!base64.test(text)) throw new Error(`${at}.secret: must be in base64`)
   const secret = new Uint8Array(Buffer.from(text, 'base64'))
   if (!lengths.includes(secret.length))
     throw new Error(`${at}.secret: must have ${lengths.join(', ')} bytes, found ${secret.length}`)
-  return { name: textAt(fields['name'], `${at}.name`), secret }
+  return { name: fileTextAt(fields['name'], `${at}.name`), secret }
 }
 
 function filled(value: unknown, at: string): readonly unknown[] {

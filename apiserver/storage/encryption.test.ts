@@ -1,7 +1,7 @@
 import t from 'tap'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { parseEncryptionConfiguration } from './encryption-configuration.ts'
-import { createTransformer, keysOf, refuseEncrypted } from './value-transformer.ts'
+import { createTransformer, encryptionKeysOf, refuseEncrypted } from './value-transformer.ts'
 
 const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
 const encoder = new TextEncoder()
@@ -88,7 +88,7 @@ void t.test('the first matching rule applies, and wildcards shadow later rules',
     keys: [{ provider: 'aesgcm' as const, name, secret: new Uint8Array(32) }],
   })
   const names = (resource: string, ...rules: readonly ReturnType<typeof rule>[]) =>
-    keysOf(rules, resource).map((key) => (key.provider === 'identity' ? '' : key.name))
+    encryptionKeysOf(rules, resource).map((key) => (key.provider === 'identity' ? '' : key.name))
   t.same(names('secrets', rule('secrets', 'a'), rule('*.*', 'b'), rule('secrets', 'c')), ['a'])
   t.same(names('secrets', rule('*.', 'a'), rule('secrets', 'b')), ['a'])
   t.same(names('secrets', rule('secrets', 'a'), rule('secrets', 'b')), ['a', 'b'])

@@ -31,7 +31,7 @@ export function collectionPrefix(
   return kind.namespaced && namespace ? `${kindPrefix(kind)}${namespace}/` : kindPrefix(kind)
 }
 
-export function objectKey(
+export function storageKeyOf(
   kind: Pick<Kind, 'storagePath' | 'namespaced'>,
   namespace: string | undefined,
   name: string,

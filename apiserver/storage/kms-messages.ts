@@ -3,11 +3,17 @@
  * Source: k8s.io/kms apis/v2/api.proto; k8s.io/apiserver
  * pkg/storage/value/encrypt/envelope/kmsv2/v2/api.proto.
  */
-import { bytes, type Field, flag, repeated, text } from '../../lib/platform/encoding/protobuf/field.ts'
+import {
+  bytes,
+  type ProtobufField,
+  flag,
+  repeated,
+  text,
+} from '../../lib/platform/encoding/protobuf/field.ts'
 import type { MessageTable } from '../../lib/platform/encoding/protobuf/sparse.ts'
 
 /** An opaque map, whose entries are passed back to the plugin without decoding. */
-const entries = (number: number): Field<readonly Uint8Array[]> => repeated(bytes(number))
+const entries = (number: number): ProtobufField<readonly Uint8Array[]> => repeated(bytes(number))
 
 export const kmsService = '/v2.KeyManagementService/'
 

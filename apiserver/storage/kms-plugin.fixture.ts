@@ -4,10 +4,10 @@ import { grpcCodes } from '../../lib/platform/grpc.ts'
 import type { Listener } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { bytes, text } from '../../lib/platform/encoding/protobuf/field.ts'
-import { decodeMessage, encodeMessage } from '../../lib/platform/encoding/protobuf/sparse.ts'
+import { decodeSparseMessage, encodeSparseMessage } from '../../lib/platform/encoding/protobuf/sparse.ts'
 import { kmsMethods, kmsService } from './kms-messages.ts'
 
-const annotation = encodeMessage(
+const annotation = encodeSparseMessage(
   { key: text(1), value: bytes(2) },
   { key: 'salt.kms.example.com', value: Uint8Array.of(0xff, 0) },
 )
@@ -50,17 +50,21 @@ export class TestKmsPlugin {
       }) as const
     if (method === 'Status') {
       this.calls.Status += 1
-      return encodeMessage(Status.response, { version: 'v2', healthz: 'ok', keyId: this.keyId })
+      return encodeSparseMessage(Status.response, { version: 'v2', healthz: 'ok', keyId: this.keyId })
     }
     if (method === 'Encrypt') {
       this.calls.Encrypt += 1
-      const { plaintext } = decodeMessage(Encrypt.request, message)
+      const { plaintext } = decodeSparseMessage(Encrypt.request, message)
       const ciphertext = crypto.encrypt(keyOf(this.keyId, annotation), defined(plaintext, 'the plaintext'))
-      return encodeMessage(Encrypt.response, { keyId: this.keyId, annotations: [annotation], ciphertext })
+      return encodeSparseMessage(Encrypt.response, {
+        keyId: this.keyId,
+        annotations: [annotation],
+        ciphertext,
+      })
     }
     this.calls.Decrypt += 1
-    const { keyId = this.keyId, annotations, ciphertext } = decodeMessage(Decrypt.request, message)
+    const { keyId = this.keyId, annotations, ciphertext } = decodeSparseMessage(Decrypt.request, message)
     const plaintext = crypto.decrypt(keyOf(keyId, annotations?.[0]), defined(ciphertext, 'the ciphertext'))
-    return encodeMessage(Decrypt.response, { plaintext })
+    return encodeSparseMessage(Decrypt.response, { plaintext })
   }
 }

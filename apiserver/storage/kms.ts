@@ -16,7 +16,7 @@ import { deriveKey } from '../../lib/platform/cryptography/ciphers.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import type { GrpcChannel } from '../../lib/platform/grpc.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { decodeMessage, encodeMessage } from '../../lib/platform/encoding/protobuf/sparse.ts'
+import { decodeSparseMessage, encodeSparseMessage } from '../../lib/platform/encoding/protobuf/sparse.ts'
 import { uuid } from '../../lib/platform/random.ts'
 import type { KmsPlugin } from './encryption-configuration.ts'
 import { envelopeTable, kmsMethods, kmsService } from './kms-messages.ts'
@@ -91,7 +91,7 @@ export class Kms {
       { cipher: 'aes-gcm', key: deriveKey(seed.secret, info), authenticated },
       value,
     )
-    return encodeMessage(envelopeTable, { ...seed.wrapped, data: Buffer.concat([info, message]) })
+    return encodeSparseMessage(envelopeTable, { ...seed.wrapped, data: Buffer.concat([info, message]) })
   }
 
   /**
@@ -166,8 +166,8 @@ export class Kms {
 
   async #call(method: keyof typeof kmsMethods, fields: JsonObject): Promise<JsonObject> {
     const { request, response } = kmsMethods[method]
-    const message = encodeMessage(request, { ...fields, uid: uuid(this.#platform.random) })
-    return decodeMessage(
+    const message = encodeSparseMessage(request, { ...fields, uid: uuid(this.#platform.random) })
+    return decodeSparseMessage(
       response,
       await this.#channel.unary(kmsService + method, message, { timeoutMs: this.#plugin.timeoutMs }),
     )
@@ -179,13 +179,13 @@ export class Kms {
 }
 
 function idOf(wrapped: JsonObject): string {
-  return Buffer.from(encodeMessage(envelopeTable, wrapped)).toString('base64')
+  return Buffer.from(encodeSparseMessage(envelopeTable, wrapped)).toString('base64')
 }
 
 /** Returns an empty object if the envelope is malformed. */
 function parseEnvelope(bytes: Uint8Array): JsonObject {
   try {
-    return decodeMessage(envelopeTable, bytes)
+    return decodeSparseMessage(envelopeTable, bytes)
   } catch {
     return {}
   }

@@ -1,6 +1,6 @@
 /** Test fixture: wraps a store to drop requests or responses on demand. */
 import {
-  type CallOptions,
+  type StoreCallOptions,
   type RangeRequest,
   type RangeResponse,
   type StoreClient,
@@ -13,11 +13,11 @@ import {
 import { keyBytes } from './keys.ts'
 
 /** A fault for the next transaction: drop the request, drop the response, or reject it. */
-export type Fault = 'lose-before' | 'lose-after' | 'no-leader'
+export type LossyStoreFault = 'lose-before' | 'lose-after' | 'no-leader'
 
 export class LossyStore implements StoreClient {
   readonly #store: StoreClient
-  readonly faults: Fault[] = []
+  readonly faults: LossyStoreFault[] = []
   /** Called before every transaction. It may write to the store. */
   beforeTxn: (() => Promise<void>) | undefined
   txnCount = 0
@@ -28,7 +28,7 @@ export class LossyStore implements StoreClient {
     this.#store = store
   }
 
-  async txn(request: TxnRequest, options?: CallOptions): Promise<TxnResponse> {
+  async txn(request: TxnRequest, options?: StoreCallOptions): Promise<TxnResponse> {
     this.txnCount += 1
     await this.beforeTxn?.()
     const fault = this.faults.shift()
@@ -54,7 +54,7 @@ export class LossyStore implements StoreClient {
     return (await this.#store.txn({ compare: [], success: [remove], failure: [] })).revision
   }
 
-  range(request: RangeRequest, options?: CallOptions): Promise<RangeResponse> {
+  range(request: RangeRequest, options?: StoreCallOptions): Promise<RangeResponse> {
     return this.#store.range(request, options)
   }
 
@@ -62,19 +62,19 @@ export class LossyStore implements StoreClient {
     return this.#store.watch(request)
   }
 
-  leaseGrant(ttlSeconds: number, options?: CallOptions): Promise<string> {
+  leaseGrant(ttlSeconds: number, options?: StoreCallOptions): Promise<string> {
     return this.#store.leaseGrant(ttlSeconds, options)
   }
 
-  leaseRevoke(lease: string, options?: CallOptions): Promise<void> {
+  leaseRevoke(lease: string, options?: StoreCallOptions): Promise<void> {
     return this.#store.leaseRevoke(lease, options)
   }
 
-  compact(revision: number, options?: CallOptions): Promise<void> {
+  compact(revision: number, options?: StoreCallOptions): Promise<void> {
     return this.#store.compact(revision, options)
   }
 
-  status(options?: CallOptions) {
+  status(options?: StoreCallOptions) {
     return this.#store.status(options)
   }
 

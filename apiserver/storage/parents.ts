@@ -10,7 +10,7 @@
  *
  *     /registry/skedia/terminating/namespaces/<name>
  */
-import type { Compare, Operation, StoreClient } from '../../store/client/store-client.ts'
+import type { Compare, TxnOperation, StoreClient } from '../../store/client/store-client.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { keyBytes } from './keys.ts'
 import type { StoredObject } from './stored-object.ts'
@@ -103,7 +103,7 @@ export class Parents {
  * Returns the operations that put a parent's terminating marker when its deletion begins, or delete the
  * marker together with the parent.
  */
-export function markerOperations(key: string, type: 'put' | 'delete'): readonly Operation[] {
+export function markerOperations(key: string, type: 'put' | 'delete'): readonly TxnOperation[] {
   if (!parentKey.test(key)) return []
   return [type === 'put' ? { type, key: markerOf(key), value: keyBytes('{}') } : { type, key: markerOf(key) }]
 }

@@ -9,7 +9,7 @@
  * `refuseEncrypted`).
  * Source: k8s.io/apiserver pkg/storage/value (transformer.go, encrypt/aes/aes.go, encrypt/identity).
  */
-import { catalog } from '../../lib/api/catalog.ts'
+import { kindCatalog } from '../../lib/api/catalog.ts'
 import { internalError } from '../../lib/api/meta/status.ts'
 import type { CipherKey, Crypto } from '../../lib/platform/crypto.ts'
 import type { EncryptionRule, LocalKey, StorageKey } from './encryption-configuration.ts'
@@ -62,7 +62,7 @@ export function createTransformer(platform: KmsPlatform, rules: readonly Encrypt
   const resources = storedResources()
   const ciphersFor = (storageKey: string): readonly Cipher[] => {
     const resource = resourceOf(resources, storageKey)
-    return (resource === undefined ? identity : keysOf(rules, resource)).map(
+    return (resource === undefined ? identity : encryptionKeysOf(rules, resource)).map(
       (key) => ciphers.get(key) ?? plainText,
     )
   }
@@ -91,7 +91,7 @@ export function refuseEncrypted(key: string, value: Uint8Array): void {
 }
 
 /** Returns the keys of the first rule that matches a resource, such as `secrets` or `deployments.apps`. */
-export function keysOf(rules: readonly EncryptionRule[], resource: string): readonly StorageKey[] {
+export function encryptionKeysOf(rules: readonly EncryptionRule[], resource: string): readonly StorageKey[] {
   const dot = resource.indexOf('.')
   const group = dot < 0 ? '' : resource.slice(dot + 1)
   const wildcards = [`*.${group}`, '*.*']
@@ -111,8 +111,8 @@ export function keysOf(rules: readonly EncryptionRule[], resource: string): read
  */
 function storedResources(): ReadonlyMap<string, string> {
   const resources = new Map<string, string>()
-  const core = catalog.filter(({ group }) => group === '')
-  for (const { storagePath, group, resource } of [...core, ...catalog])
+  const core = kindCatalog.filter(({ group }) => group === '')
+  for (const { storagePath, group, resource } of [...core, ...kindCatalog])
     if (!resources.has(storagePath))
       resources.set(storagePath, group === '' ? resource : `${resource}.${group}`)
   return resources

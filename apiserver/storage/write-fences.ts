@@ -5,18 +5,18 @@
  *
  *     /registry/create_fence/<apiserver>/<n>     one per write in flight, then reused
  */
-import type { Compare, KeyValue, Operation } from '../../store/client/store-client.ts'
+import type { Compare, KeyValue, TxnOperation } from '../../store/client/store-client.ts'
 import { keyBytes, keyText } from './keys.ts'
 
 /** What one write adds to its transaction. */
 export interface WriteFence {
   readonly compare: Compare
   /** For the success branch. */
-  readonly put: Operation
+  readonly put: TxnOperation
   /** Overwrites the fence without this write's token, so that no delayed attempt can succeed. */
-  readonly cancel: Operation
+  readonly cancel: TxnOperation
   /** For the failure branch. */
-  readonly read: Operation
+  readonly read: TxnOperation
   /** Who has written the fence since the write began, given the result of `read`. */
   movedBy(found: KeyValue | undefined): 'nobody' | 'this write' | 'another'
 }

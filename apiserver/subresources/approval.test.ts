@@ -1,6 +1,6 @@
 import t from 'tap'
 import { certificateRequest } from '../../lib/api/testing/certificate-requests.ts'
-import { type CallOptions, ServerWorld } from '../server.fixture.ts'
+import { type TestCallOptions, ServerWorld } from '../server.fixture.ts'
 
 const path = '/apis/certificates.k8s.io/v1/certificatesigningrequests'
 const rbac = '/apis/rbac.authorization.k8s.io/v1'
@@ -54,7 +54,7 @@ async function started(): Promise<ServerWorld> {
 }
 
 function patcher(world: ServerWorld, user: string) {
-  const options: CallOptions = { user, headers: { 'content-type': 'application/merge-patch+json' } }
+  const options: TestCallOptions = { user, headers: { 'content-type': 'application/merge-patch+json' } }
   return async (subpath: string, status: object, metadata: object = {}) =>
     await world.call('PATCH', `${path}/${subpath}`, { metadata, status }, options)
 }

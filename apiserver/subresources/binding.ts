@@ -63,7 +63,7 @@ async function bindPod(parts: Parts, request: ResourceExchange, sent: KubeObject
   const binding = parseBinding(await admitted(parts, request, { object: sent, dryRun: scope.dryRun }))
   const nowText = formatTime(parts.platform.clock.wallMs())
   await updateObject(parts.registry, scope, request.info.name, {
-    apply: (pod) => bind({ kind: request.kind, features: parts.features }, pod, binding, nowText),
+    apply: (pod) => applyBinding({ kind: request.kind, features: parts.features }, pod, binding, nowText),
   })
   return encodedResponse({ ...context.representation, as: 'none' }, 201, { ...success(), code: 201 })
 }
@@ -85,7 +85,7 @@ function parseBinding(object: KubeObject): BindingRequest {
 }
 
 /** Returns the bound pod. @throws ApiError 409 if it is already bound, is terminating, or has another UID */
-export function bind(
+export function applyBinding(
   { kind, features: { gates } }: Pick<ResourceExchange, 'kind'> & { readonly features: Features },
   pod: Persisted<KubeObject>,
   binding: BindingRequest,

@@ -28,10 +28,10 @@ import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { readBody } from '../pipeline/read-body.ts'
-import { checkPreconditions, type DeleteOptions, deleteObject } from '../registry/deletion.ts'
+import { checkPreconditions, type DeletionOptions, deleteObject } from '../registry/deletion.ts'
 import type { WriteScope } from '../registry/scope.ts'
 import { updateObject } from '../registry/update.ts'
-import { collectionPrefix, objectKey } from '../storage/keys.ts'
+import { collectionPrefix, storageKeyOf } from '../storage/keys.ts'
 import { encodedResponse } from '../verbs/encode.ts'
 import { encodeContext, type ResourceExchange } from '../verbs/resource-exchange.ts'
 import { admitted } from './admitted.ts'
@@ -66,12 +66,12 @@ export async function serveEviction(parts: Parts, request: ResourceExchange): Pr
 async function evict(
   parts: Parts,
   request: ResourceExchange,
-  { scope, options }: { readonly scope: WriteScope; readonly options: DeleteOptions },
+  { scope, options }: { readonly scope: WriteScope; readonly options: DeletionOptions },
 ): Promise<void> {
   const { kind, info } = request
   let { preconditions } = options
   for (let race = 1; ; race += 1) {
-    const stored = await parts.storage.get(objectKey(kind, info.namespace, info.name))
+    const stored = await parts.storage.get(storageKeyOf(kind, info.namespace, info.name))
     if (!stored) throw notFound(kind, info.name)
     const pod = stored.object()
     const { uid, resourceVersion } = pod.metadata

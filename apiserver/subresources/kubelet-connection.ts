@@ -8,7 +8,7 @@ import type { Persisted } from '../../lib/api/persisted.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { type Address, formatAddress, NetworkError } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
-import { objectKey } from '../storage/keys.ts'
+import { storageKeyOf } from '../storage/keys.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
 
 const kubeletPortDefault = 10_250
@@ -21,13 +21,13 @@ export async function findSubject(
   request: ResourceExchange,
 ): Promise<Persisted<KubeObject>> {
   const { kind, info } = request
-  const stored = await parts.storage.get(objectKey(kind, info.namespace, info.name))
+  const stored = await parts.storage.get(storageKeyOf(kind, info.namespace, info.name))
   if (!stored) throw notFound(kind, info.name)
   return stored.object()
 }
 
 /** Returns the requested container, or else the pod's only or default container. @throws ApiError 400 */
-export function containerOf(pod: Persisted<KubeObject>, requested: string | null): string {
+export function requestedContainerOf(pod: Persisted<KubeObject>, requested: string | null): string {
   const { spec, metadata } = asKind('Pod', pod)
   const all = [...spec.containers, ...(spec.initContainers ?? []), ...(spec.ephemeralContainers ?? [])].map(
     (container) => container.name,
@@ -65,7 +65,7 @@ export async function kubeletAddress(
   parts: Pick<Parts, 'storage' | 'config'>,
   name: string,
 ): Promise<Address> {
-  const stored = await parts.storage.get(objectKey(nodes, '', name))
+  const stored = await parts.storage.get(storageKeyOf(nodes, '', name))
   if (!stored) throw notFound(nodes, name)
   const { status } = asKind('Node', stored.object())
   const addresses = status.addresses ?? []

@@ -6,7 +6,7 @@ import type { Parts } from '../parts.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
 import { logOptions } from './log-options.ts'
-import { containerOf, findSubject, kubeletError, kubeletUrl } from './kubelet-connection.ts'
+import { requestedContainerOf, findSubject, kubeletError, kubeletUrl } from './kubelet-connection.ts'
 
 const errorBytesMax = 64 * 1024
 
@@ -16,7 +16,7 @@ export async function serveLog(parts: Parts, request: ResourceExchange): Promise
   if (info.verb !== 'get') throw methodNotSupported(request.kind, info.verb)
   const query = logOptions(info.query, info.name)
   const pod = await findSubject(parts, request)
-  const container = containerOf(pod, info.query.get('container'))
+  const container = requestedContainerOf(pod, info.query.get('container'))
   if (!fieldOf(pod['spec'], 'nodeName')) return { status: 204, headers: {} }
   const base = await kubeletUrl(parts, pod)
   const path = [info.namespace, info.name, container].map(encodeURIComponent).join('/')

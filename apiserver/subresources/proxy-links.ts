@@ -5,7 +5,7 @@
  */
 import type { ByteSource } from '../../lib/platform/network.ts'
 
-export interface Mount {
+export interface ProxyPrefix {
   /** The backend URL, such as `http://10.244.1.5:8080`. */
   readonly base: string
   /** The proxy path, such as `/api/v1/namespaces/default/pods/web/proxy`. */
@@ -18,7 +18,7 @@ const link = /(\s(?:action|background|cite|data|formaction|href|manifest|poster|
 const heldBytesMax = 16 * 1024
 
 /** Leaves relative URLs and URLs for other hosts unchanged. */
-export function proxiedUrl(url: string, { base, prefix }: Mount): string {
+export function proxiedUrl(url: string, { base, prefix }: ProxyPrefix): string {
   const origin = [base, new URL(base).origin].find((own) => url.startsWith(`${own}/`)) ?? ''
   const path = url.slice(origin.length)
   if (!path.startsWith('/') || path.startsWith('//')) return url
@@ -26,7 +26,7 @@ export function proxiedUrl(url: string, { base, prefix }: Mount): string {
 }
 
 /** Rewrites an HTML stream. Decoding as Latin-1 preserves the bytes of any encoding. */
-export function withProxiedLinks(page: ByteSource, mount: Mount): ByteSource {
+export function withProxiedLinks(page: ByteSource, mount: ProxyPrefix): ByteSource {
   const rewrite = (found: string): string =>
     found.replace(link, (_all, name: string, url: string) => name + proxiedUrl(url, mount))
   let held = ''

@@ -13,7 +13,7 @@ import type { EndpointSlice } from '../../lib/api/persisted.ts'
 import { formatAddress, type HttpClient } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { isSimulatedAddress } from '../simulated-pods.ts'
-import { collectionPrefix, objectKey } from '../storage/keys.ts'
+import { collectionPrefix, storageKeyOf } from '../storage/keys.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
 import { findSubject, kubeletAddress } from './kubelet-connection.ts'
 import { addressProblem, requireProxyable } from './proxyable-address.ts'
@@ -21,13 +21,13 @@ import { addressProblem, requireProxyable } from './proxyable-address.ts'
 const httpPort = 80
 const portMax = 65_535
 
-export interface Target {
+export interface ProxyTarget {
   readonly client: HttpClient
   readonly base: string
 }
 
 /** @throws ApiError 400, 404, 503 */
-export async function targetOf(parts: Parts, request: ResourceExchange): Promise<Target> {
+export async function proxyTargetOf(parts: Parts, request: ResourceExchange): Promise<ProxyTarget> {
   const target = parseTargetName(request.info.name)
   switch (request.kind.resource) {
     case 'nodes':
@@ -57,7 +57,7 @@ export function parseTargetName(text: string): TargetName {
   return { scheme: scheme === 'https' ? 'https' : 'http', name, port }
 }
 
-async function nodeTarget(parts: Parts, { scheme, name, port }: TargetName): Promise<Target> {
+async function nodeTarget(parts: Parts, { scheme, name, port }: TargetName): Promise<ProxyTarget> {
   const kubelet = await kubeletAddress(parts, name)
   // Loopback is allowed here, for single-machine clusters. The connection uses the kubelet client
   // certificate, which grants access only to kubelets.
@@ -140,7 +140,7 @@ function backendsOf(slice: EndpointSlice, portName: string): readonly Backend[] 
 /** Endpoints are user input, so the address must belong to a pod in the same namespace. */
 async function isPodAddress(parts: Parts, namespace: string, { host, pod }: Backend): Promise<boolean> {
   if (pod === '' || addressProblem(host) !== undefined) return false
-  const found = await parts.storage.get(objectKey(pods, namespace, pod))
+  const found = await parts.storage.get(storageKeyOf(pods, namespace, pod))
   const { status } = found ? asKind('Pod', found.object()) : { status: undefined }
   return status?.podIP === host || (status?.podIPs ?? []).some(({ ip }) => ip === host)
 }

@@ -16,13 +16,13 @@ import { endToEndHeaders, proxyResponseHeaders, type SentHeaders } from '../forw
 import type { Parts } from '../parts.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
-import { type Mount, withProxiedLinks, proxiedUrl } from './proxy-links.ts'
-import { type Target, targetOf } from './proxy-target.ts'
+import { type ProxyPrefix, withProxiedLinks, proxiedUrl } from './proxy-links.ts'
+import { type ProxyTarget, proxyTargetOf } from './proxy-target.ts'
 
 /** Splits the URL after `/proxy` by position, since a namespace or object can also be named `proxy`. */
 const proxyUrl = /^(\/api\/v1\/(?:namespaces\/[^/]+\/)?[^/]+\/[^/]+\/proxy)(\/[^?]*)?(\?.*)?$/
 
-interface ProxyRequest extends Target, Mount {
+interface ProxyRequest extends ProxyTarget, ProxyPrefix {
   readonly call: {
     readonly method: string
     readonly url: string
@@ -68,7 +68,7 @@ async function open(parts: Parts, request: ResourceExchange): Promise<ProxyReque
   const [, prefix, path = '/', query = ''] = proxyUrl.exec(http.url) ?? []
   if (prefix === undefined) throw pageNotFound()
   await admitConnect(parts.registry.admission, request, kind)
-  const target = await targetOf(parts, request)
+  const target = await proxyTargetOf(parts, request)
   // Request an uncompressed response so that links can be rewritten.
   const { 'accept-encoding': _encodings, ...passed } = endToEndHeaders(http)
   const headers = {
@@ -83,7 +83,7 @@ async function open(parts: Parts, request: ResourceExchange): Promise<ProxyReque
   }
 }
 
-function proxyResponse({ status, headers, body }: HttpClientResponse, mount: Mount): HttpResponse {
+function proxyResponse({ status, headers, body }: HttpClientResponse, mount: ProxyPrefix): HttpResponse {
   const { location, 'content-type': type = '', 'content-encoding': encoding } = headers
   const isPage = /^text\/html\b/i.test(type) && encoding === undefined && status !== 206
   return {
@@ -96,7 +96,7 @@ function proxyResponse({ status, headers, body }: HttpClientResponse, mount: Mou
   }
 }
 
-function unreachable({ base }: Target): (error: unknown) => never {
+function unreachable({ base }: ProxyTarget): (error: unknown) => never {
   return (error) => {
     throw error instanceof NetworkError
       ? serviceUnavailable(`error trying to reach ${base}: ${error.message}`)

@@ -17,7 +17,7 @@ import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import { authenticated, type User } from '../authn/user.ts'
 import { type AccessAttributes, selectorOf } from '../authz/authorizer.ts'
-import { nodeNameOf } from '../authz/node.ts'
+import { kubeletNodeNameOf } from '../authz/node.ts'
 import type { Parts } from '../parts.ts'
 import { negotiate } from '../pipeline/negotiation.ts'
 import { ensureNamespace } from '../registry/metadata.ts'
@@ -140,6 +140,6 @@ async function reviewRules(parts: Parts, user: User, review: KubeObject) {
       .filter((rule) => (rule.nonResourceURLs ?? []).length > 0)
       .map(({ verbs, nonResourceURLs }) => ({ verbs, nonResourceURLs })),
     // The Node authorizer's decisions depend on other objects and cannot be listed as rules.
-    incomplete: nodeNameOf(user) !== undefined,
+    incomplete: kubeletNodeNameOf(user) !== undefined,
   }
 }

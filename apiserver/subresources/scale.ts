@@ -13,7 +13,7 @@ import type { Parts } from '../parts.ts'
 import { readStored } from '../registry/conversion.ts'
 import { withMetadata } from '../registry/metadata.ts'
 import { updateObject } from '../registry/update.ts'
-import { objectKey } from '../storage/keys.ts'
+import { storageKeyOf } from '../storage/keys.ts'
 import { valueResponse } from '../verbs/encode.ts'
 import { applyIntent, readIntent } from '../verbs/apply.ts'
 import { readChange } from '../verbs/change.ts'
@@ -39,7 +39,7 @@ export async function serveScale(parts: Parts, request: ResourceExchange): Promi
 
 async function getScale(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
   const { kind, info } = request
-  const stored = await parts.storage.get(objectKey(kind, info.namespace, info.name))
+  const stored = await parts.storage.get(storageKeyOf(kind, info.namespace, info.name))
   if (!stored) throw notFound(kind, info.name)
   const scale = scaleOf(await readStored(kind, stored), pathsOf(request))
   return valueResponse(encodeContext(parts, request), 200, scale)

@@ -17,7 +17,7 @@ import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { BoundObject, TokenSpec } from '../authn/service-account-tokens.ts'
 import type { Parts } from '../parts.ts'
 import { readBody } from '../pipeline/read-body.ts'
-import { objectKey } from '../storage/keys.ts'
+import { storageKeyOf } from '../storage/keys.ts'
 import { admitted } from './admitted.ts'
 import { encodedResponse } from '../verbs/encode.ts'
 import { encodeContext, type ResourceExchange } from '../verbs/resource-exchange.ts'
@@ -143,7 +143,7 @@ async function nodeOf(
 ): Promise<{ readonly name: string; readonly uid: string } | undefined> {
   const name = fieldOf(pod['spec'], 'nodeName')
   if (typeof name !== 'string' || name === '') return undefined
-  const key = objectKey(nodes, '', name)
+  const key = storageKeyOf(nodes, '', name)
   // As upstream does, read the Node from the cache. A stale copy is harmless, because the token's node claim
   // is only informational.
   const node = parts.cachers.peek(nodes, key) ?? (await parts.storage.get(key))
@@ -156,7 +156,7 @@ async function lookUp(
   kind: { group: string; resource: string; storagePath: string; namespaced: boolean },
   name: string,
 ): Promise<Persisted<KubeObject>> {
-  const stored = await parts.storage.get(objectKey(kind, request.info.namespace, name))
+  const stored = await parts.storage.get(storageKeyOf(kind, request.info.namespace, name))
   if (!stored) throw notFound(kind, name)
   return stored.object()
 }

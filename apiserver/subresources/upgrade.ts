@@ -7,12 +7,12 @@ import { joinConnections } from '../../lib/platform/connections/join-connections
 import type { HttpResponse, HttpUpgrade } from '../../lib/platform/network.ts'
 import { admitConnect } from '../admission/connect.ts'
 import type { Parts } from '../parts.ts'
-import type { Exchange } from '../pipeline/exchange.ts'
+import type { RequestExchange } from '../pipeline/exchange.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import { isTrue } from '../pipeline/request-info.ts'
 import { authorizeCreate } from '../verbs/write-scope.ts'
 import { logOptions } from './log-options.ts'
-import { containerOf, findSubject, kubeletError, kubeletUrl } from './kubelet-connection.ts'
+import { requestedContainerOf, findSubject, kubeletError, kubeletUrl } from './kubelet-connection.ts'
 import { serveProxyUpgrade } from './proxy.ts'
 
 /** Maps each streaming subresource to its kubelet path. */
@@ -35,7 +35,10 @@ const forwardedHeaders = [
 ]
 
 /** @throws ApiError 400, 404, 405, 503 */
-export async function serveUpgrade(parts: Parts, exchange: Exchange): Promise<HttpResponse | HttpUpgrade> {
+export async function serveUpgrade(
+  parts: Parts,
+  exchange: RequestExchange,
+): Promise<HttpResponse | HttpUpgrade> {
   const { info, http, signal } = exchange
   const kind = info.isResource ? parts.kinds.find(info.group, info.version, info.resource) : undefined
   if (!kind) throw pageNotFound()
@@ -56,7 +59,7 @@ export async function serveUpgrade(parts: Parts, exchange: Exchange): Promise<Ht
   const path = [verb, info.namespace, info.name].map(encodeURIComponent)
   const query = info.subresource === 'log' ? logOptions(info.query, info.name) : streamQuery(info.query)
   if (info.subresource !== 'portforward') {
-    path.push(encodeURIComponent(containerOf(pod, info.query.get('container'))))
+    path.push(encodeURIComponent(requestedContainerOf(pod, info.query.get('container'))))
     query.delete('container')
   }
   const base = await kubeletUrl(parts, pod)

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { catalog } from '../../lib/api/catalog.ts'
+import { kindCatalog } from '../../lib/api/catalog.ts'
 import { resolveFeatures } from '../../lib/api/features.ts'
 import type { Kind } from '../../lib/api/kind.ts'
 import { encode, jsonMediaType, protobufMediaType } from '../../lib/api/meta/codec.ts'
@@ -10,7 +10,7 @@ import { ServerWorld } from '../server.fixture.ts'
 import { encodeForStore, StoredObject } from '../storage/stored-object.ts'
 import { listResponse } from './encode-list.ts'
 
-const listed = catalog.filter(({ verbs }) => verbs.includes('list'))
+const listed = kindCatalog.filter(({ verbs }) => verbs.includes('list'))
 
 function objectsOf(kind: Kind, count: number) {
   const type = { apiVersion: apiVersionOf(kind), kind: kind.kind }

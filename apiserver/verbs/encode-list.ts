@@ -22,7 +22,7 @@ import { Slicer } from '../pipeline/slicer.ts'
 import { fromStorage, jsonFromStorage } from '../registry/conversion.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import { refuseEncrypted } from '../storage/value-transformer.ts'
-import { parseIncludeObject, partialMetadata, tableOf, rowOf, type TableOptions } from '../table.ts'
+import { parseIncludeObject, partialMetadata, tableOf, tableRowOf, type TableOptions } from '../table.ts'
 import type { EncodeContext } from './encode.ts'
 import { apiVersionOf } from '../../lib/api/meta/owner.ts'
 
@@ -204,7 +204,7 @@ function jsonFormat(context: EncodeContext, head: ListHead, first: StoredObject 
     if (representation.as === 'none')
       return context.omitsItemTypes ? withoutType(kind, stored, typeHead) : jsonFromStorage(kind, stored)
     const object = fromStorage(kind, stored)
-    const item = table ? rowOf(kind, object, table) : partialMetadata(object, representation.asVersion)
+    const item = table ? tableRowOf(kind, object, table) : partialMetadata(object, representation.asVersion)
     return [Buffer.from(escapeJson(stringifyJson(item)))]
   }
   return {

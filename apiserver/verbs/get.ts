@@ -8,7 +8,7 @@ import type { Parts } from '../parts.ts'
 import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'
 import { SchemaOutdated } from '../custom-resources/current-schema.ts'
 import { prepare } from '../registry/conversion.ts'
-import { objectKey } from '../storage/keys.ts'
+import { storageKeyOf } from '../storage/keys.ts'
 import { objectResponse } from './encode.ts'
 import { parseRevision } from './list-options.ts'
 import { encodeContext, type ResourceExchange } from './resource-exchange.ts'
@@ -20,7 +20,7 @@ export async function getVerb(
 ): Promise<HttpResponse> {
   const { kind, info } = request
   const context = encodeContext(parts, request)
-  const key = objectKey(kind, info.namespace, info.name)
+  const key = storageKeyOf(kind, info.namespace, info.name)
   const revision = parseRevision(info.query.get('resourceVersion') ?? '')
   const cacher =
     revision === undefined ? undefined : await freshObjects(parts, kind, revision, request.signal)

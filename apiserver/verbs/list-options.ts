@@ -22,14 +22,14 @@ import type { Kind } from '../../lib/api/kind.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { isTrue } from '../pipeline/request-info.ts'
 import { fromStorage } from '../registry/conversion.ts'
-import { collectionPrefix, objectKey } from '../storage/keys.ts'
+import { collectionPrefix, storageKeyOf } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 
 const limitMax = 2 ** 31 - 1
 /** 24 days, the longest delay that a timer supports. */
 const timeoutSecondsMax = 24 * 86_400
 
-export interface ListOptions {
+export interface ListParameters {
   readonly limit: number
   readonly continueToken: string
   /** '' when absent. */
@@ -43,11 +43,11 @@ export interface ListOptions {
 }
 
 /** @throws ApiError 400 or 422 */
-export function parseListOptions(query: URLSearchParams, isWatch: boolean): ListOptions {
+export function parseListOptions(query: URLSearchParams, isWatch: boolean): ListParameters {
   const initial = query.get('sendInitialEvents')
   const match = query.get('resourceVersionMatch') ?? ''
   const catchesUp = isWatch && match === 'CatchUp' && Number(query.get('resourceVersion')) > 0
-  const options: ListOptions = {
+  const options: ListParameters = {
     limit: parseCount(query, 'limit', limitMax) ?? 0,
     continueToken: query.get('continue') ?? '',
     resourceVersion: query.get('resourceVersion') ?? '',
@@ -79,7 +79,7 @@ function parseCount(query: URLSearchParams, name: string, max: number): number |
   return Math.min(max, Math.max(0, Number(text)))
 }
 
-function parseMatch(text: string): ListOptions['match'] {
+function parseMatch(text: string): ListParameters['match'] {
   if (text === '' || text === 'Exact' || text === 'NotOlderThan') return text
   throw invalid({ group: 'meta.k8s.io', resource: 'ListOptions' }, '', [
     {
@@ -91,7 +91,7 @@ function parseMatch(text: string): ListOptions['match'] {
 }
 
 /** For a server without the WatchList gate. Clients fall back to a list and a watch. @throws ApiError 422 */
-export function refuseInitialEvents({ sendInitialEvents }: ListOptions): void {
+export function refuseInitialEvents({ sendInitialEvents }: ListParameters): void {
   if (sendInitialEvents === undefined) return
   const message = 'sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled'
   throw invalid({ group: 'meta.k8s.io', resource: 'ListOptions' }, '', [
@@ -103,7 +103,7 @@ function problem(field: string, message: string): FieldError {
   return { type: 'FieldValueForbidden', field, message: `Forbidden: ${message}` }
 }
 
-function listProblems(options: ListOptions): readonly FieldError[] {
+function listProblems(options: ListParameters): readonly FieldError[] {
   const problems: FieldError[] = []
   if (options.sendInitialEvents !== undefined)
     problems.push(problem('sendInitialEvents', 'sendInitialEvents is forbidden for list'))
@@ -123,7 +123,7 @@ function listProblems(options: ListOptions): readonly FieldError[] {
   return problems
 }
 
-function watchProblems(options: ListOptions): readonly FieldError[] {
+function watchProblems(options: ListParameters): readonly FieldError[] {
   if (options.sendInitialEvents === undefined) {
     return options.match === ''
       ? []
@@ -145,7 +145,7 @@ function watchProblems(options: ListOptions): readonly FieldError[] {
 }
 
 /** The objects that a request selects. */
-export interface Selection {
+export interface ListSelection {
   /** The storage key prefix, narrowed further if the selector specifies a name. */
   readonly prefix: string
   /** Set if only the pods on this node match. */
@@ -155,7 +155,7 @@ export interface Selection {
 }
 
 /** @throws ApiError 400 if a selector is malformed or unsupported for the kind */
-export function parseSelection(kind: Kind, namespace: string, query: URLSearchParams): Selection {
+export function parseSelection(kind: Kind, namespace: string, query: URLSearchParams): ListSelection {
   const labels = readSelector('labelSelector', query, parseLabelSelector)
   const fields = readSelector('fieldSelector', query, parseFieldSelector)
   const unsupported = fieldSelectorProblem(kind, fields)
@@ -163,7 +163,7 @@ export function parseSelection(kind: Kind, namespace: string, query: URLSearchPa
   const name = requiredValue(fields, 'metadata.name')
   const isNarrow = name !== undefined && name !== '' && (!kind.namespaced || namespace !== '')
   return {
-    prefix: isNarrow ? objectKey(kind, namespace, name) : collectionPrefix(kind, namespace),
+    prefix: isNarrow ? storageKeyOf(kind, namespace, name) : collectionPrefix(kind, namespace),
     nodeName: kind.storagePath === 'pods' ? requiredValue(fields, 'spec.nodeName') : undefined,
     isEverything: isEverything(labels) && fields.length === 0,
     matches: matcher(kind, labels, fields),

@@ -24,7 +24,7 @@ import { type ContinueToken, decodeContinue, encodeContinue } from '../storage/c
 import { kindPrefix } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import type { ListPayload } from './encode-list.ts'
-import { type ListOptions, parseRevision, type Selection } from './list-options.ts'
+import { type ListParameters, parseRevision, type ListSelection } from './list-options.ts'
 
 /** A page ends early once it has this size, which the API allows. 500 of the largest objects are 750 MB. */
 const pageBytesMax = 16 * 1024 * 1024
@@ -36,8 +36,8 @@ const sampleCount = 16
 
 export interface ListRequest {
   readonly kind: Kind
-  readonly selection: Selection
-  readonly options: ListOptions
+  readonly selection: ListSelection
+  readonly options: ListParameters
   readonly signal: AbortSignal
 }
 

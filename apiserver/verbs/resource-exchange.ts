@@ -3,11 +3,11 @@ import type { Kind } from '../../lib/api/kind.ts'
 import type { ExpectedKind } from '../../lib/api/meta/codec.ts'
 import { findDefinition } from '../../lib/api/meta/schema.ts'
 import type { Parts } from '../parts.ts'
-import type { Exchange } from '../pipeline/exchange.ts'
+import type { RequestExchange } from '../pipeline/exchange.ts'
 import { negotiate } from '../pipeline/negotiation.ts'
 import type { EncodeContext } from './encode.ts'
 
-export interface ResourceExchange extends Exchange {
+export interface ResourceExchange extends RequestExchange {
   readonly kind: Kind
 }
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { MemoryStore } from '../memory-store.fixture.ts'
-import { type Body, readEvents, ServerWorld } from '../server.fixture.ts'
+import { type Body, readWatchEvents, ServerWorld } from '../server.fixture.ts'
 
 const configMaps = '/api/v1/namespaces/default/configmaps'
 const secrets = '/api/v1/namespaces/default/secrets'
@@ -51,7 +51,7 @@ void t.test(
     const query =
       'watch=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true'
     const body = await world.open('GET', `${configMaps}?${query}`)
-    const initial = await readEvents(world, body, 3)
+    const initial = await readWatchEvents(world, body, 3)
     t.same(
       initial.map((event) => [event['type'], event['object']?.['metadata']?.['name']]),
       [
@@ -63,7 +63,7 @@ void t.test(
     t.equal(versionOf(initial[2]?.['object'] ?? {}), now)
     await world.call('DELETE', `${configMaps}/a`)
     await world.call('POST', configMaps, object('ConfigMap', 'c'))
-    const later = await readEvents(world, body, 2)
+    const later = await readWatchEvents(world, body, 2)
     t.same(
       later.map((event) => [event['type'], event['object']?.['metadata']?.['name']]),
       [

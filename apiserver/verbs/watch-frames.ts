@@ -7,7 +7,7 @@ import type { Kind } from '../../lib/api/kind.ts'
 import { encode, jsonMediaType, protobufMediaType } from '../../lib/api/meta/codec.ts'
 import { stringifyJson } from '../../lib/api/meta/json-text.ts'
 import { bytes, text } from '../../lib/platform/encoding/protobuf/field.ts'
-import { encodeMessage, type MessageTable, one } from '../../lib/platform/encoding/protobuf/sparse.ts'
+import { encodeSparseMessage, type MessageTable, one } from '../../lib/platform/encoding/protobuf/sparse.ts'
 import { concatBytes } from '../../lib/platform/async/read-all.ts'
 import type { Representation } from '../pipeline/negotiation.ts'
 import { fromStorage, jsonFromStorage } from '../registry/conversion.ts'
@@ -45,7 +45,7 @@ export function framingOf({ mediaType }: Representation): WatchFraming {
 }
 
 function protobufFrame(type: string, value: unknown): Uint8Array {
-  const event = encodeMessage(eventTable, { type, object: { raw: encode(value, protobufMediaType) } })
+  const event = encodeSparseMessage(eventTable, { type, object: { raw: encode(value, protobufMediaType) } })
   const length = Buffer.alloc(4)
   length.writeUInt32BE(event.length)
   return concatBytes([length, event])

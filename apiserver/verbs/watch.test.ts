@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
-import { type Body, readEvents, ServerWorld } from '../server.fixture.ts'
+import { type Body, readWatchEvents, ServerWorld } from '../server.fixture.ts'
 
 const path = '/api/v1/namespaces/default/configmaps'
 
@@ -72,7 +72,7 @@ void t.test(
             const { server, take } = readers[turn % readers.length] ?? { server: 'a1', take: 1 }
             const body = await world.open('GET', `${path}?watch=true&resourceVersion=${version}`, { server })
             const wanted = Math.min(take, expected.length - received.length)
-            const events = (await readEvents(world, body, wanted)).slice(0, wanted)
+            const events = (await readWatchEvents(world, body, wanted)).slice(0, wanted)
             body.cancel()
             for (const event of events) {
               received.push(`${String(event['type'])} ${nameOf(event)}`)
@@ -98,7 +98,7 @@ void t.test('replaying a filtered watch yields the same state as a filtered list
       const url = `${path}?${query}&watch=true&resourceVersion=${version}&timeoutSeconds=2&allowWatchBookmarks=true`
       for (const one of steps) await act(world, one)
       const body = await world.open('GET', url, { server: 'a2' })
-      const events = await readEvents(world, body, 1_000)
+      const events = await readWatchEvents(world, body, 1_000)
       const model = new Map<string, string>()
       for (const event of events) {
         const type = String(event['type'])
@@ -138,7 +138,7 @@ void t.test('a pod is seen terminating before it is removed, even without a grac
     const { json } = await world.call('POST', pods, { metadata: { name: 'p' }, spec })
     const watch = await world.open('GET', `${pods}?watch=1&resourceVersion=${versionOf({ object: json })}`)
     for (const query of deletes) t.equal((await world.call('DELETE', `${pods}/p${query}`)).status, 200)
-    const seen = await readEvents(world, watch, events.length)
+    const seen = await readWatchEvents(world, watch, events.length)
     t.same(
       seen.map(
         (event) => `${event['type']} ${event['object']?.['metadata']?.['deletionGracePeriodSeconds']}`,
@@ -154,7 +154,7 @@ void t.test('a watch of a Table has column definitions in its first event, and n
   const world = await twoServers()
   for (const name of ['a', 'b']) await act(world, { name, color: 'red', remove: false, server: 'a1' })
   const headers = { accept: 'application/json;as=Table;v=v1;g=meta.k8s.io' }
-  const events = await readEvents(world, await world.open('GET', `${path}?watch=true`, { headers }), 2)
+  const events = await readWatchEvents(world, await world.open('GET', `${path}?watch=true`, { headers }), 2)
   t.equal(events[0]?.['object']?.['columnDefinitions']?.['0']?.['name'], 'Name')
   t.equal(events[1]?.['object']?.['columnDefinitions'], null)
   await world.close()

@@ -22,17 +22,17 @@ import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { ByteSource, HttpResponse } from '../../lib/platform/network.ts'
 import { type Random, uuid } from '../../lib/platform/random.ts'
 import { concatBytes } from '../../lib/platform/async/read-all.ts'
-import { viewOf } from '../cacher/cache-event.ts'
+import { selectedEventOf } from '../cacher/cache-event.ts'
 import { type Cacher, RevisionTooOld } from '../cacher/cacher.ts'
 import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'
-import type { Watcher, WatchItem } from '../cacher/watcher.ts'
+import type { CacheWatcher, WatchItem } from '../cacher/watcher.ts'
 import { toApiError } from '../pipeline/error-response.ts'
-import type { Exchange } from '../pipeline/exchange.ts'
+import type { RequestExchange } from '../pipeline/exchange.ts'
 import { Slicer } from '../pipeline/slicer.ts'
 import { fromStorage, prepare } from '../registry/conversion.ts'
 import type { CurrentObjects } from '../storage/current-objects.ts'
 import { type EncodeContext, transformed } from './encode.ts'
-import { type ListOptions, parseRevision, type Selection } from './list-options.ts'
+import { type ListParameters, parseRevision, type ListSelection } from './list-options.ts'
 import { framingOf } from './watch-frames.ts'
 import { apiVersionOf } from '../../lib/api/meta/owner.ts'
 
@@ -43,20 +43,20 @@ const batchItemsMax = 128
 /** How long a watch waits for the cache to be loaded. */
 const loadWaitMs = 20_000
 
-export interface WatchRequest {
+export interface ResourceWatchRequest {
   readonly kind: Kind
-  readonly selection: Selection
-  readonly options: ListOptions
+  readonly selection: ListSelection
+  readonly options: ListParameters
   readonly context: EncodeContext
   readonly signal: AbortSignal
-  readonly isOutdated?: Exchange['isOutdated']
+  readonly isOutdated?: RequestExchange['isOutdated']
 }
 
 /** Returns a streaming response. @throws ApiError 400, 429, 504 */
 export async function watchObjects(
   platform: { readonly clock: Clock; readonly random: Random },
   sources: ReadSources,
-  request: WatchRequest,
+  request: ResourceWatchRequest,
 ): Promise<HttpResponse> {
   const { options, kind } = request
   const revision = parseRevision(options.resourceVersion)
@@ -89,7 +89,7 @@ export async function watchObjects(
 async function waitUntilFresh(
   sources: ReadSources,
   cacher: Cacher,
-  request: WatchRequest,
+  request: ResourceWatchRequest,
   revision: number | undefined,
 ): Promise<CurrentObjects | undefined> {
   const { kind, signal, selection, options } = request
@@ -122,10 +122,10 @@ async function waitUntilLoaded(
 
 function startWatcher(
   cacher: Cacher,
-  request: WatchRequest,
+  request: ResourceWatchRequest,
   revision: number | undefined,
   present: CurrentObjects | undefined,
-): Watcher {
+): CacheWatcher {
   const { options, selection, kind } = request
   const withInitial =
     options.sendInitialEvents === true ||
@@ -147,7 +147,10 @@ function startWatcher(
  * Whether the CRD may have gained a field that this watch's schema would drop. The watch must then end, and
  * the client resumes it with the new schema.
  */
-async function needsNewerSchema({ isOutdated }: WatchRequest, items: readonly WatchItem[]): Promise<boolean> {
+async function needsNewerSchema(
+  { isOutdated }: ResourceWatchRequest,
+  items: readonly WatchItem[],
+): Promise<boolean> {
   const objects = items.filter((item) => item.kind === 'event').map((item) => item.object)
   return (await isOutdated?.(objects).catch(() => true)) ?? false
 }
@@ -158,7 +161,7 @@ function usesConversionWebhook(kind: Kind): boolean {
 
 /** Converts the objects in a batch of events, then applies the selectors. */
 async function selectConverted(
-  { kind, selection }: WatchRequest,
+  { kind, selection }: ResourceWatchRequest,
   items: readonly WatchItem[],
 ): Promise<readonly WatchItem[]> {
   const stored = items.flatMap((item) => {
@@ -170,7 +173,7 @@ async function selectConverted(
     .map((item): WatchItem | undefined => {
       if (item.kind === 'bookmark') return item
       if (!item.source) return item
-      const view = viewOf(item.source, selection.matches)
+      const view = selectedEventOf(item.source, selection.matches)
       return view ? { kind: 'event', ...view } : undefined
     })
     .filter(isDefined)
@@ -183,8 +186,8 @@ async function selectConverted(
 class WatchBody implements ByteSource {
   readonly #options: {
     readonly cacher: Cacher
-    readonly watcher: Watcher
-    readonly request: WatchRequest
+    readonly watcher: CacheWatcher
+    readonly request: ResourceWatchRequest
     readonly onEnd: (() => void) | undefined
   }
   readonly #slicer: Slicer
@@ -195,8 +198,8 @@ class WatchBody implements ByteSource {
   constructor(options: {
     clock: Clock
     cacher: Cacher
-    watcher: Watcher
-    request: WatchRequest
+    watcher: CacheWatcher
+    request: ResourceWatchRequest
     timeoutMs: number
     onEnd: (() => void) | undefined
   }) {

@@ -1,13 +1,13 @@
 /** Parses DeleteOptions and the write parameters dryRun, fieldManager, fieldValidation and force. */
 import type { FieldValidation } from '../../lib/api/meta/codec.ts'
 import { decode, mediaTypeOf } from '../../lib/api/meta/codec.ts'
-import { checkEnum, checkLength, collect, type Problems } from '../../lib/api/meta/field-checks.ts'
+import { checkEnum, checkLength, collect, type FieldErrors } from '../../lib/api/meta/field-checks.ts'
 import { forbiddenField, invalidValue, required } from '../../lib/api/meta/field-error.ts'
 import { fieldOf } from '../../lib/api/meta/json.ts'
 import { badRequest, invalid } from '../../lib/api/meta/status.ts'
 import type { HttpRequest } from '../../lib/platform/network.ts'
 import { isTrue, type RequestInfo } from '../pipeline/request-info.ts'
-import type { DeleteOptions, Propagation } from '../registry/deletion.ts'
+import type { DeletionOptions, Propagation } from '../registry/deletion.ts'
 
 export const applyPatchType = 'application/apply-patch+yaml'
 
@@ -20,7 +20,7 @@ const optionsKinds: Readonly<Record<string, string>> = {
   patch: 'PatchOptions',
 }
 
-export interface WriteOptions {
+export interface WriteParameters {
   readonly dryRun: boolean
   readonly fieldManager: string
   readonly fieldValidation: FieldValidation
@@ -33,7 +33,7 @@ export interface WriteOptions {
 export function parseWriteOptions(
   { verb, query }: RequestInfo,
   headers: HttpRequest['headers'],
-): WriteOptions {
+): WriteParameters {
   const manager = query.get('fieldManager') ?? ''
   const validation = query.get('fieldValidation') || undefined
   const dryRun = query.getAll('dryRun')
@@ -61,11 +61,11 @@ export function parseWriteOptions(
   }
 }
 
-function refuse(kind: string, problems: Problems): void {
+function refuse(kind: string, problems: FieldErrors): void {
   if (problems.length > 0) throw invalid({ group: 'meta.k8s.io', resource: kind }, '', problems)
 }
 
-function dryRunProblems(values: readonly string[]): Problems {
+function dryRunProblems(values: readonly string[]): FieldErrors {
   return values.flatMap((value) => checkEnum('dryRun', value || undefined, ['All']))
 }
 
@@ -81,7 +81,7 @@ export function parseDeleteOptions(
   contentType: string,
   query: URLSearchParams,
 ): {
-  readonly options: DeleteOptions
+  readonly options: DeletionOptions
   readonly dryRun: boolean
   readonly orphanDependents: boolean | undefined
 } {

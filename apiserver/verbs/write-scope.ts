@@ -5,18 +5,18 @@ import type { KubeObject } from '../../lib/api/kind.ts'
 import { extend } from '../../lib/platform/collections/extend.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import { forbiddenText } from '../authz/authorizer.ts'
-import { termOf } from '../leadership/fenced-requests.ts'
+import { requestTermOf } from '../leadership/fenced-requests.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import type { Parts } from '../parts.ts'
 import type { WriteOutcome, WriteScope } from '../registry/scope.ts'
 import { valueResponse, objectResponse } from './encode.ts'
 import { bodyKind, encodeContext, type ResourceExchange } from './resource-exchange.ts'
-import { parseWriteOptions, type WriteOptions } from './write-options.ts'
+import { parseWriteOptions, type WriteParameters } from './write-options.ts'
 
 /** A write and its options. */
 export interface WriteCall {
   readonly scope: WriteScope
-  readonly options: WriteOptions
+  readonly options: WriteParameters
 }
 
 /** @throws ApiError 400, 422 */
@@ -32,7 +32,7 @@ export function writeCall(request: ResourceExchange, subresource: string): Write
       namespace,
       subresource,
       user,
-      term: termOf(http),
+      term: requestTermOf(http),
       verb: info.verb,
       dryRun,
       fieldManager,
@@ -48,14 +48,14 @@ export function writeCall(request: ResourceExchange, subresource: string): Write
 }
 
 /** Reads and decodes the request body. @throws ApiError 400, 413, 415 */
-export async function readObject(request: ResourceExchange, options: WriteOptions): Promise<KubeObject> {
+export async function readObject(request: ResourceExchange, options: WriteParameters): Promise<KubeObject> {
   return decodeBody(request, options, await readBody(request.http.body))
 }
 
 /** `previous` is the object that the body updates. @throws ApiError 400, 415 */
 export function decodeBody(
   { kind, http, warnings, lap }: ResourceExchange,
-  options: WriteOptions,
+  options: WriteParameters,
   bytes: Uint8Array,
   previous?: KubeObject,
 ): KubeObject {

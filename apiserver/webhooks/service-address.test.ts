@@ -2,7 +2,7 @@
 import t from 'tap'
 import { trusted } from '../../lib/api/meta/json.ts'
 import type { EndpointSlice } from '../../lib/api/types.ts'
-import { chooseAddress, readyAddresses } from './service-address.ts'
+import { chooseServiceAddress, readyAddresses } from './service-address.ts'
 
 void t.test('loopback and link-local endpoints are never dialed', async (t) => {
   const first = { int: () => 0 }
@@ -16,10 +16,10 @@ void t.test('loopback and link-local endpoints are never dialed', async (t) => {
     '::ffff:127.0.0.1',
     'localhost',
   ]) {
-    t.throws(() => chooseAddress([at(host)], 'web', first), /^address not allowed: /, host)
-    t.same(chooseAddress([at(host), at('10.64.0.9')], 'web', first), at('10.64.0.9'))
+    t.throws(() => chooseServiceAddress([at(host)], 'web', first), /^address not allowed: /, host)
+    t.same(chooseServiceAddress([at(host), at('10.64.0.9')], 'web', first), at('10.64.0.9'))
   }
-  t.throws(() => chooseAddress([], 'web', first), /no endpoints available for service "web"/)
+  t.throws(() => chooseServiceAddress([], 'web', first), /no endpoints available for service "web"/)
 })
 
 void t.test('selects ready endpoints by port name and uses their target port', async (t) => {

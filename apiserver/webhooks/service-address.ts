@@ -12,7 +12,7 @@ import { serviceNameLabel } from '../../lib/api/meta/labels.ts'
 import type { EndpointSlice } from '../../lib/api/types.ts'
 import type { Address } from '../../lib/platform/network.ts'
 import type { Random } from '../../lib/platform/random.ts'
-import { findObject, listObjectsOf, type Lookup } from '../admission/lookup.ts'
+import { lookUpObject, listObjectsOf, type Lookup } from '../admission/lookup.ts'
 import { isSimulatedAddress, simulatedNodes } from '../simulated-pods.ts'
 import { addressProblem } from '../subresources/proxyable-address.ts'
 
@@ -26,7 +26,7 @@ export class ServiceUnreachable extends Error {
   }
 }
 
-export interface ServicePort {
+export interface WebhookServicePort {
   readonly namespace: string
   readonly name: string
   readonly port: number
@@ -51,7 +51,7 @@ export function readyAddresses(
 }
 
 /** Picks a random allowed address. @throws ServiceUnreachable if there is none */
-export function chooseAddress(
+export function chooseServiceAddress(
   addresses: readonly Address[],
   name: string,
   random: Pick<Random, 'int'>,
@@ -68,12 +68,12 @@ export function chooseAddress(
 }
 
 /** Resolves a Service's port to an endpoint, preferring one that is not among `tried`. */
-export type ResolveService = (port: ServicePort, tried?: readonly Address[]) => Promise<Address>
+export type ResolveService = (port: WebhookServicePort, tried?: readonly Address[]) => Promise<Address>
 
 /** The resolver picks a random endpoint on each call. @throws ServiceUnreachable */
 export function serviceResolver(lookup: Lookup, random: Random): ResolveService {
   return async ({ namespace, name, port }, tried = []) => {
-    const found = await findObject(lookup, services, namespace, name)
+    const found = await lookUpObject(lookup, services, namespace, name)
     if (found === undefined) throw new ServiceUnreachable(`service ${JSON.stringify(name)} not found`)
     const { metadata, spec } = found
     const wanted = (spec.ports ?? []).find((candidate) => candidate.port === port)
@@ -87,11 +87,11 @@ export function serviceResolver(lookup: Lookup, random: Random): ResolveService 
     const untried = real.filter(
       ({ host }) => !addressProblem(host) && tried.every((each) => each.host !== host),
     )
-    if (real.length > 0) return chooseAddress(untried.length > 0 ? untried : real, name, random)
+    if (real.length > 0) return chooseServiceAddress(untried.length > 0 ? untried : real, name, random)
     const localPort = metadata.annotations?.[localPortAnnotation]
     if (localPort !== undefined && (await simulatedNodes(lookup)).length > 0)
       return localAddress(localPort, port)
-    if (addresses.length === 0) return chooseAddress([], name, random)
+    if (addresses.length === 0) return chooseServiceAddress([], name, random)
     throw new ServiceUnreachable(
       `service ${JSON.stringify(name)} is backed by simulated pods, which run no process. ` +
         'Run the server on this machine and redirect the service to it: ' +

@@ -4,7 +4,7 @@ import { exitCodes } from '../../lib/component/cli-error.ts'
 import { absolute } from '../../cluster/state/directory/location.ts'
 import { connectControl } from '../../cluster/supervisor/control-client.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { openCluster } from './cluster-flags.ts'
+import { openSelectedCluster } from './cluster-flags.ts'
 import { addOperationFlags, type OperationFlags } from './operation.ts'
 
 export const backup: Subcommand = {
@@ -15,7 +15,7 @@ export const backup: Subcommand = {
       .action((file: string) =>
         choose(async (shell) => {
           const flags = command.opts<OperationFlags & { readonly volumes?: boolean }>()
-          const { platform, found } = openCluster(shell, flags)
+          const { platform, found } = openSelectedCluster(shell, flags)
           const control = connectControl(platform, found)
           control?.close()
           const path = absolute(shell, file)

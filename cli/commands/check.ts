@@ -13,19 +13,19 @@ import {
   readModes,
   timeMsMin,
 } from '../../harness/real/index.ts'
-import { describeInjection, Progress, type Run, timedLine, writeRun } from '../../harness/report/index.ts'
+import { describeInjection, ProgressLine, type Run, timedLine, writeRun } from '../../harness/report/index.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { parseDurationFlag } from '../../lib/component/component-flags.ts'
-import { chooseTarget, defaultCheckPort, type TargetFlags } from '../faults/check-target.ts'
+import { chooseTarget, defaultCheckPort, type CheckTargetFlags } from '../faults/check-target.ts'
 import { concludeRun } from '../faults/run-outcome.ts'
 import { integer } from '../../lib/component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags } from './cluster-flags.ts'
 import { eraseLine } from '../output/terminal.ts'
 
-interface CheckFlags extends TargetFlags {
+interface CheckFlags extends CheckTargetFlags {
   readonly time: number
   readonly clients: number
   readonly seed?: number
@@ -133,7 +133,7 @@ async function perform(
     target.families.filter((_, index, all) => index === 0 || timeMsMin(all.slice(0, index + 1)) <= timeMs)
   const faults = families.join(',') || 'none'
   const subject = await target.open()
-  let progress: Progress | undefined
+  let progress: ProgressLine | undefined
   const print = (text: string): void => {
     progress?.clear()
     if (!flags.json) shell.stdout.write(text)
@@ -155,7 +155,7 @@ async function perform(
       onInjection: (injection) => print(timedLine(injection.startMs, describeInjection(injection))),
       onSequence: (title) => print(`   ${title}:\n`),
       onProgress: (done) => {
-        progress ??= new Progress(platform.clock, shell.stderr, eraseLine())
+        progress ??= new ProgressLine(platform.clock, shell.stderr, eraseLine())
         progress.update({ ...done, unit: 'operations' })
       },
     })

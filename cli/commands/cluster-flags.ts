@@ -21,7 +21,7 @@ export function addClusterFlags(command: Command): Command {
 }
 
 /** Finds the selected cluster and creates a platform. @throws CliError E_NO_CLUSTER */
-export function openCluster(
+export function openSelectedCluster(
   shell: Shell,
   flags: ClusterFlags,
 ): { readonly platform: ClusterPlatform; readonly found: FoundCluster } {

@@ -4,7 +4,7 @@ import { findStaticBusybox } from '../../lib/platform/host/programs.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { canRunContainers, checkMachine, renderFindings } from '../diagnosis/machine-checks.ts'
-import { runTrial } from '../diagnosis/trial-cluster.ts'
+import { runTrialCluster } from '../diagnosis/trial-cluster.ts'
 import { integer } from '../../lib/component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 
@@ -31,7 +31,7 @@ async function runDoctor(shell: Shell, { quick, image, timeout, json }: DoctorFl
   const findings = [...(await checkMachine(shell, platform))]
   if (!quick && canRunContainers(findings) && findStaticBusybox(platform.files, shell.env) !== undefined) {
     if (!json) shell.stderr.write('testing with a temporary cluster (--quick skips this)\n')
-    findings.push(...(await runTrial(shell, platform, { image, timeoutSeconds: timeout })))
+    findings.push(...(await runTrialCluster(shell, platform, { image, timeoutSeconds: timeout })))
   } else if (image !== undefined) {
     findings.push({
       check: 'image pull',

@@ -18,7 +18,7 @@ import { nameFlag, withClusterFlag } from '../../cluster/host/messages/hints.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
+import { addClusterFlags, type ClusterFlags, openSelectedCluster } from './cluster-flags.ts'
 
 interface DownFlags extends ClusterFlags {
   readonly purge?: boolean
@@ -53,7 +53,7 @@ async function runDown(shell: Shell, flags: DownFlags): Promise<number> {
     const targets = allClusters(shell, files)
     if (targets.length === 0 && !hadUnused && !flags.json) shell.stdout.write('no clusters\n')
     await stopEach(targets, stop)
-  } else if (!hadUnused) await stop(openCluster(shell, flags).found)
+  } else if (!hadUnused) await stop(openSelectedCluster(shell, flags).found)
   return exitCodes.ok
 }
 

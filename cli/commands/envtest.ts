@@ -4,17 +4,17 @@
  */
 
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
-import type { KubernetesVersion, Switches } from '../../lib/api/features.ts'
+import type { SupportedVersion, Switches } from '../../lib/api/features.ts'
 import { nodesMax } from '../../cluster/definition/cluster-plan.ts'
 import { exitCodes } from '../../lib/component/cli-error.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
-import { addVersionFlags, featuresOf } from '../../lib/component/feature-flags.ts'
+import { addVersionFlags, featuresOfFlags } from '../../lib/component/feature-flags.ts'
 import { integer } from '../../lib/component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 
 interface Flags {
-  readonly kubernetesVersion?: KubernetesVersion
+  readonly kubernetesVersion?: SupportedVersion
   readonly featureGates?: Switches
   readonly controllers?: boolean
   readonly nodes?: number
@@ -36,7 +36,7 @@ export const envtest: Subcommand = {
 
 function writePrograms(shell: Shell, dir: string, flags: Flags): number {
   const { kubernetesVersion, featureGates = {}, controllers, nodes = 0 } = flags
-  featuresOf({ emulatedVersion: kubernetesVersion, featureGates })
+  featuresOfFlags({ emulatedVersion: kubernetesVersion, featureGates })
   const apiserver = [
     'apiserver',
     ...(kubernetesVersion ? [`--emulated-version=${kubernetesVersion}`] : []),

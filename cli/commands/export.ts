@@ -6,7 +6,7 @@ import { formatTime } from '../../lib/platform/clock.ts'
 import { FilesError } from '../../lib/platform/files.ts'
 import { collectReport, type ReportFile } from '../diagnosis/bug-report.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
+import { addClusterFlags, type ClusterFlags, openSelectedCluster } from './cluster-flags.ts'
 
 export const exportReport: Subcommand = {
   define: (command, choose) => {
@@ -19,7 +19,7 @@ export const exportReport: Subcommand = {
 }
 
 async function runExport(shell: Shell, flags: ClusterFlags, file: string | undefined): Promise<number> {
-  const { platform, found } = openCluster(shell, flags)
+  const { platform, found } = openSelectedCluster(shell, flags)
   const directory = `${found.cluster.name}-${formatTime(platform.clock.wallMs()).replace(/[-:]/g, '')}`
   const path = file?.startsWith('/') ? file : `${shell.cwd}/${file ?? `${directory}.tar.gz`}`
   if (platform.files.exists(path)) throw unwritable(path, 'it already exists')

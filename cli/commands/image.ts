@@ -17,7 +17,7 @@ import { formatTime } from '../../lib/platform/clock.ts'
 import { withInputFile } from '../../lib/platform/node/piped-input.ts'
 import { renderTable } from '../output/table.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
+import { addClusterFlags, type ClusterFlags, openSelectedCluster } from './cluster-flags.ts'
 
 interface ImageFlags extends ClusterFlags {
   readonly tag?: string
@@ -59,7 +59,7 @@ export const image: Subcommand = {
 async function runLoad(shell: Shell, flags: ImageFlags, paths: readonly string[]): Promise<number> {
   if (flags.tag && paths.length > 1)
     throw new CliError({ code: 'E_USAGE', message: '--tag names one image, so it takes one archive' })
-  const opened = openCluster(shell, flags)
+  const opened = openSelectedCluster(shell, flags)
   if (!needsImages(shell, flags)) return exitCodes.ok
   const names: string[] = []
   for (const path of paths)
@@ -70,7 +70,7 @@ async function runLoad(shell: Shell, flags: ImageFlags, paths: readonly string[]
 function loadOne(
   shell: Shell,
   flags: ImageFlags,
-  { platform, found }: ReturnType<typeof openCluster>,
+  { platform, found }: ReturnType<typeof openSelectedCluster>,
   path: string,
 ): Promise<readonly string[]> {
   const absolute = path.startsWith('/') ? path : `${shell.cwd}/${path}`
@@ -79,7 +79,7 @@ function loadOne(
 }
 
 async function runImport(shell: Shell, flags: ImageFlags, names: readonly string[]): Promise<number> {
-  const { platform, found } = openCluster(shell, flags)
+  const { platform, found } = openSelectedCluster(shell, flags)
   if (!needsImages(shell, flags)) return exitCodes.ok
   const programs = flags.from === undefined ? ['docker', 'podman'] : [flags.from]
   const images: string[] = []
@@ -117,7 +117,7 @@ async function runRemove(
   flags: ImageFlags,
   names: readonly string[] | undefined,
 ): Promise<number> {
-  const site = { ...openCluster(shell, flags), shell }
+  const site = { ...openSelectedCluster(shell, flags), shell }
   const args = names ? ['rm', '--', ...names] : ['prune', ...(flags.all ? ['--all'] : [])]
   const removed = needsUserNamespace(shell, site.found)
     ? await runImageCommand(site.platform, shell, site.found, args)
@@ -136,7 +136,7 @@ function printNames(shell: Shell, flags: ImageFlags, names: readonly string[], p
 }
 
 function listImages(shell: Shell, flags: ImageFlags): Promise<readonly Image[]> {
-  const { platform, found } = openCluster(shell, flags)
+  const { platform, found } = openSelectedCluster(shell, flags)
   const directory = clusterPaths(found.dir).images
   return openImageStore(platform, { directory, architecture: ociArchitecture(shell) }).list()
 }
@@ -150,7 +150,7 @@ async function runList(shell: Shell, flags: ImageFlags): Promise<number> {
     shell.stdout.write(`${JSON.stringify({ v: 1, images: rows })}\n`)
     return exitCodes.ok
   }
-  const nowMs = openCluster(shell, flags).platform.clock.wallMs()
+  const nowMs = openSelectedCluster(shell, flags).platform.clock.wallMs()
   const rows = images.flatMap(({ id, names, sizeBytes, addedMs }) =>
     (names.length > 0 ? names : ['<none>']).map((name) => [
       name,

@@ -3,7 +3,7 @@
 import { exitCodes } from '../../lib/component/cli-error.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
+import { addClusterFlags, type ClusterFlags, openSelectedCluster } from './cluster-flags.ts'
 
 export const kubeconfig: Subcommand = {
   define: (command, choose) => {
@@ -12,7 +12,7 @@ export const kubeconfig: Subcommand = {
       .action(() =>
         choose(async (shell) => {
           const flags = command.opts<ClusterFlags & { raw?: boolean }>()
-          const { platform, found } = openCluster(shell, flags)
+          const { platform, found } = openSelectedCluster(shell, flags)
           const path = clusterPaths(found.dir).kubeconfig
           shell.stdout.write(flags.raw ? platform.files.readText(path) : `${path}\n`)
           return exitCodes.ok

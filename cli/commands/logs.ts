@@ -9,12 +9,12 @@ import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { targetsOf } from '../../cluster/supervisor/roles.ts'
 import { isRole } from '../../lib/faults/targets.ts'
 import { parseTarget, processesOf } from '../../lib/faults/active/fault-target.ts'
-import { layoutOf } from '../../cluster/definition/machines.ts'
+import { processLayoutOf } from '../../cluster/definition/machines.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { outputForm, paint } from '../output/steps.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
+import { addClusterFlags, type ClusterFlags, openSelectedCluster } from './cluster-flags.ts'
 
 interface LogsFlags extends ClusterFlags {
   readonly follow?: boolean
@@ -41,7 +41,7 @@ export const logs: Subcommand = {
 }
 
 async function runLogs(shell: Shell, flags: LogsFlags, targets: readonly string[]): Promise<number> {
-  const { platform, found } = openCluster(shell, flags)
+  const { platform, found } = openSelectedCluster(shell, flags)
   const names = await namesOf(platform, found, targets)
   const show = painter(shell, flags, names)
   const tail = Number(flags.tail) || 0
@@ -83,7 +83,7 @@ async function namesOf(
         message: `${name} is not one of the cluster's own processes`,
         fixes: [{ command: `kubectl logs -n ${namespace} ${pod}` }],
       })
-    const own = processesOf(layoutOf(cluster), target)
+    const own = processesOf(processLayoutOf(cluster), target)
     return own.length > 0 ? own : processNamed(cluster, name).name
   })
 }

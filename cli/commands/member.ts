@@ -6,7 +6,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { GrpcError } from '../../lib/platform/grpc.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { replaceMember } from '../../store/index.ts'
-import { parseUrls, type StoreUrl } from '../../store/startup/flags.ts'
+import { parseUrlsFlag, type StoreUrl } from '../../store/startup/flags.ts'
 import { membersTable } from '../output/status-text.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addEndpointFlags, type EndpointFlags, openChannel } from './member-endpoint.ts'
@@ -45,7 +45,7 @@ export const member: Subcommand = {
       .description('rebuild a member from the others')
       .argument('<member>', 'for example m3; for a standalone store, its id from `etcdctl member list`')
       .argument('[name]', "for a standalone store: the new member's name")
-      .option('--peer-urls <urls>', "for a standalone store: the new member's peer URLs", parseUrls)
+      .option('--peer-urls <urls>', "for a standalone store: the new member's peer URLs", parseUrlsFlag)
     addEndpointFlags(addWaitingFlags(replace)).action((id: string, name: string | undefined) =>
       choose((shell) => {
         const { peerUrls, ...flags } = replace.opts<EndpointFlags & OperationFlags & Partial<ReplaceFlags>>()

@@ -5,8 +5,8 @@ import type { OperationRequest } from '../../cluster/supervisor/operation-reques
 import type { Shell } from '../../cluster/host/shell.ts'
 import { type ControlClient, requireControl } from '../../cluster/supervisor/control-client.ts'
 import { integer } from '../../lib/component/integer-flag.ts'
-import type { Run } from '../subcommand.ts'
-import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
+import type { RunSubcommand } from '../subcommand.ts'
+import { addClusterFlags, type ClusterFlags, openSelectedCluster } from './cluster-flags.ts'
 
 export interface OperationFlags extends ClusterFlags {
   readonly json?: boolean
@@ -32,7 +32,7 @@ export function addWaitingFlags(command: Command): Command {
 export function defineOperation(
   command: Command,
   operation: OperationRequest['operation'],
-  choose: (run: Run) => void,
+  choose: (run: RunSubcommand) => void,
 ): void {
   addWaitingFlags(command).action(() =>
     choose((shell) => operate(shell, command.opts<OperationFlags>(), { operation, target: command.args[0] })),
@@ -67,7 +67,7 @@ export async function withControl<T>(
   flags: OperationFlags,
   use: (control: ControlClient) => Promise<T>,
 ): Promise<T> {
-  const { platform, found } = openCluster(shell, flags)
+  const { platform, found } = openSelectedCluster(shell, flags)
   const control = requireControl(platform, found, flags.timeout && flags.timeout * 1000)
   try {
     return await use(control)

@@ -16,18 +16,24 @@ import { openLoadApi } from '../../cluster/observer/profiling/load-api.ts'
 import { withNodeAccess } from '../../cluster/network/rootless/node-tunnel.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { renderMilestones, renderStages } from '../output/latency-text.ts'
-import { isUp, profilingToken, reportStem, type Session, statusOf } from './profile-session.ts'
+import {
+  isUp,
+  profilingToken,
+  reportStem,
+  type ProfileSession,
+  fetchClusterStatus,
+} from './profile-session.ts'
 
 /** With `--no-load`, the trace has this many of the slowest writes. */
 const tracedWritesMax = 500
 
 /** Returns the path of the trace file. */
-export async function profileLatency(session: Session, target: string): Promise<string> {
+export async function profileLatency(session: ProfileSession, target: string): Promise<string> {
   const { platform, found, flags, signal, report, print } = session
   const named = target === 'leader' ? undefined : processNamed(found.cluster, target)
   if (named && (named.kind !== 'apiserver' || !flags.load))
     report('all processes are recorded; a target only chooses the apiserver for the built-in load', '!')
-  const status = await statusOf(session)
+  const status = await fetchClusterStatus(session)
   const run: LatencyRun = {
     platform: withNodeAccess(platform, found),
     processes: found.cluster.processes.filter(({ name }) => isUp(status, name)),

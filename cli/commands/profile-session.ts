@@ -1,7 +1,7 @@
 /** What the tools of `skedia profile` share. */
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import type { FoundCluster } from '../../cluster/state/directory/location.ts'
-import type { StoreScenario } from '../../cluster/observer/profiling/store-workloads.ts'
+import type { StoreLoadName } from '../../cluster/observer/profiling/store-workloads.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
@@ -11,14 +11,14 @@ import type { ClusterFlags } from './cluster-flags.ts'
 
 export interface ProfileFlags extends ClusterFlags {
   readonly tool: ClinicTool | 'cpu-prof' | 'latency'
-  readonly scenario?: StoreScenario
+  readonly scenario?: StoreLoadName
   readonly time: number
   readonly clients?: number
   readonly load: boolean
   readonly out: string
 }
 
-export interface Session {
+export interface ProfileSession {
   readonly platform: Platform
   readonly found: FoundCluster
   readonly flags: ProfileFlags
@@ -30,7 +30,7 @@ export interface Session {
   readonly print: (text: string) => void
 }
 
-export function statusOf({ platform, found }: Session): Promise<ClusterStatus> {
+export function fetchClusterStatus({ platform, found }: ProfileSession): Promise<ClusterStatus> {
   const control = requireControl(platform, found)
   return control.status().finally(() => control.close())
 }
@@ -42,11 +42,11 @@ export function isUp({ members, processes }: ClusterStatus, name: string): boole
   )
 }
 
-export function profilingToken({ platform, found }: Session): string {
+export function profilingToken({ platform, found }: ProfileSession): string {
   return platform.files.readText(`${clusterPaths(found.dir).run}/fault-token`)
 }
 
 /** The path of a new report, without its extension. */
-export function reportStem({ platform, directory }: Session, name: string): string {
+export function reportStem({ platform, directory }: ProfileSession, name: string): string {
   return `${directory}/${name}-${formatTime(platform.clock.wallMs()).replace(/[-:]/g, '')}`
 }

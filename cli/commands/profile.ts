@@ -22,20 +22,20 @@ import {
   type ClinicTool,
   clinicTools,
   durationMsMax,
-  type Recording,
+  type ProfileRecording,
 } from '../../lib/platform/node/profiling/recorder.ts'
 import { parseDurationFlag } from '../../lib/component/component-flags.ts'
 import { integer } from '../../lib/component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { addClusterFlags, openCluster } from './cluster-flags.ts'
+import { addClusterFlags, openSelectedCluster } from './cluster-flags.ts'
 import { profileLatency } from './profile-latency.ts'
 import {
   isUp,
   type ProfileFlags,
   profilingToken,
   reportStem,
-  type Session,
-  statusOf,
+  type ProfileSession,
+  fetchClusterStatus,
 } from './profile-session.ts'
 
 const hottestCount = 10
@@ -46,7 +46,7 @@ const hottestCount = 10
 const requestRateMin = 10
 const progressIntervalMs = 2_000
 
-export const profile: Subcommand = {
+export const profileSubcommand: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
       .argument('[target]', 'a process such as m2 or a1, or a role such as follower or scheduler', 'leader')
@@ -78,10 +78,10 @@ export const profile: Subcommand = {
 }
 
 async function runProfile(shell: Shell, target: string, flags: ProfileFlags): Promise<number> {
-  const { platform, found } = openCluster(shell, flags)
+  const { platform, found } = openSelectedCluster(shell, flags)
   const interrupt = new AbortController()
   const { signal } = interrupt
-  const report: Session['report'] = (line, mark = ' ') => shell.stderr.write(` ${mark} ${line}\n`)
+  const report: ProfileSession['report'] = (line, mark = ' ') => shell.stderr.write(` ${mark} ${line}\n`)
   const { tool } = flags
   // With a clinic tool, scripts read the path of the report from stdout.
   const print = (text: string): void =>
@@ -111,12 +111,12 @@ async function runProfile(shell: Shell, target: string, flags: ProfileFlags): Pr
 
 /** Returns the path of the report. */
 async function profileProcess(
-  session: Session,
+  session: ProfileSession,
   target: string,
   tool: ClinicTool | 'cpu-prof',
 ): Promise<string> {
   const { platform, signal, report, print } = session
-  const before = await statusOf(session)
+  const before = await fetchClusterStatus(session)
   const spec = resolveTarget(session, before, target)
   const leader = leaderOf(before, spec)
   if (leader !== undefined && leader !== spec.name)
@@ -133,7 +133,7 @@ async function profileProcess(
     report(`saved ${stem}.cpuprofile, which Chrome's DevTools open`)
   }
   const first = roleOf(before, spec)
-  const last = roleOf(await statusOf(session), spec)
+  const last = roleOf(await fetchClusterStatus(session), spec)
   const warning =
     first === last
       ? undefined
@@ -158,7 +158,7 @@ function roleOf(status: ClusterStatus, spec: ProcessSpec): string {
   return leaderOf(status, spec) === spec.name ? 'the leader' : 'on standby'
 }
 
-function resolveTarget(session: Session, status: ClusterStatus, target: string): ProcessSpec {
+function resolveTarget(session: ProfileSession, status: ClusterStatus, target: string): ProcessSpec {
   if (target === 'leader' && status.store === 'etcd') throw new Error('the store is an external etcd')
   const [name = target, other] = targetsOf(session.found.cluster, status, 'profile', [target])
   const failure = { message: `cannot profile ${target}`, fixes: [{ command: 'skedia status' }] }
@@ -170,10 +170,10 @@ function resolveTarget(session: Session, status: ClusterStatus, target: string):
 }
 
 async function record(
-  session: Session,
+  session: ProfileSession,
   spec: ProcessSpec,
   tool: ClinicTool,
-): Promise<{ readonly recording: Recording; readonly work: Work }> {
+): Promise<{ readonly recording: ProfileRecording; readonly work: Work }> {
   const { platform, found, flags, signal, report } = session
   const { clock } = platform
   const { clients = 20, time: durationMs } = flags

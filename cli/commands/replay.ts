@@ -29,7 +29,7 @@ interface ReplayFlags extends Omit<HistoryFlags, 'model'> {
   readonly operations?: boolean
 }
 
-export const replay: Subcommand = {
+export const replaySubcommand: Subcommand = {
   define: (command, choose) => {
     command
       .argument(

@@ -10,7 +10,7 @@ import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { readTerminalLine } from '../../lib/platform/node/prompt.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { openCluster } from './cluster-flags.ts'
+import { openSelectedCluster } from './cluster-flags.ts'
 import { addWaitingFlags, operate, type OperationFlags } from './operation.ts'
 
 interface RotateFlags extends OperationFlags {
@@ -41,7 +41,7 @@ const encryptionHelp = `
 Backups hold the keys. To encrypt them:
   skedia up --backup-every 6h --backup-hook 'gpg -e -r ops -o "/vault/\${1##*/}.gpg" "$1"'`
 
-export const rotate: Subcommand = {
+export const rotateSubcommand: Subcommand = {
   define: (command, choose) => {
     addWaitingFlags(command)
       .addArgument(new Argument('[key]', 'replace only this one').choices(rotationSubjects))
@@ -54,7 +54,7 @@ export const rotate: Subcommand = {
 }
 
 async function runRotate(shell: Shell, target: Target, flags: RotateFlags): Promise<number> {
-  const { platform, found } = openCluster(shell, flags)
+  const { platform, found } = openSelectedCluster(shell, flags)
   requireControl(platform, found).close()
   // A worker cannot rotate keys. Send the request anyway, so that its supervisor explains the refusal.
   if (isWorker(found.cluster)) return operate(shell, flags, { operation: 'rotate', target })

@@ -6,7 +6,7 @@ import type { Shell } from '../../cluster/host/shell.ts'
 import { systemctlOf, systemdUnit, unitNameOf } from '../../cluster/lifecycle/systemd-unit.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
+import { addClusterFlags, type ClusterFlags, openSelectedCluster } from './cluster-flags.ts'
 
 interface InstallFlags extends ClusterFlags {
   readonly unitDir?: string
@@ -27,7 +27,7 @@ function runInstall(shell: Shell, flags: InstallFlags): number {
   const {
     platform: { files },
     found,
-  } = openCluster(shell, flags)
+  } = openSelectedCluster(shell, flags)
   const config = shell.env['XDG_CONFIG_HOME'] || `${shell.env['HOME']}/.config`
   const directory = absolute(
     shell,

@@ -1,13 +1,13 @@
 /** `skedia slow-disk`: delays each sync of store members, until `skedia heal`. */
 import { nameFlag } from '../../cluster/host/messages/hints.ts'
 import { isMember } from '../../lib/faults/active/fault-target.ts'
-import { layoutOf } from '../../cluster/definition/machines.ts'
+import { processLayoutOf } from '../../cluster/definition/machines.ts'
 import { requireControl } from '../../cluster/supervisor/control-client.ts'
 import { targetsOf } from '../../cluster/supervisor/roles.ts'
 import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
 import { integer } from '../../lib/component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
+import { addClusterFlags, type ClusterFlags, openSelectedCluster } from './cluster-flags.ts'
 
 export const slowDisk: Subcommand = {
   define: (command, choose) => {
@@ -17,12 +17,12 @@ export const slowDisk: Subcommand = {
       .action((targets: readonly string[]) =>
         choose(async (shell) => {
           const flags = command.opts<ClusterFlags & { delay: number }>()
-          const { platform, found } = openCluster(shell, flags)
+          const { platform, found } = openSelectedCluster(shell, flags)
           const control = requireControl(platform, found)
           try {
             const status = await control.status()
             const names = targetsOf(found.cluster, status, 'slow down', targets)
-            const members = layoutOf(found.cluster).processes.filter(isMember)
+            const members = processLayoutOf(found.cluster).processes.filter(isMember)
             const other = names.find((name) => !members.includes(name))
             if (other !== undefined)
               throw new CliError({

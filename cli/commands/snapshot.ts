@@ -10,7 +10,7 @@ import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { complete } from '../../lib/platform/async/slices.ts'
 import {
-  type ByteSource,
+  type RandomAccessFile,
   DataDirectoryError,
   defaultBumpRevision,
   fetchSnapshot,
@@ -20,7 +20,7 @@ import {
   SnapshotRefused,
   type SnapshotStatus,
 } from '../../store/index.ts'
-import { parseMembers, parseUrls, type StoreUrl } from '../../store/startup/flags.ts'
+import { parseInitialCluster, parseUrlsFlag, type StoreUrl } from '../../store/startup/flags.ts'
 import { integer } from '../../lib/component/integer-flag.ts'
 import { renderTable } from '../output/table.ts'
 import type { Subcommand } from '../subcommand.ts'
@@ -80,10 +80,10 @@ function defineRestore(command: Command): Command {
     .option(
       '--initial-cluster <name=url,…>',
       'all members, including this one (default: only this one)',
-      parseMembers,
+      parseInitialCluster,
     )
     .option('--initial-cluster-token <token>', 'unique token of the new cluster', 'etcd-cluster')
-    .option('--initial-advertise-peer-urls <urls>', "this member's peer URLs", parseUrls)
+    .option('--initial-advertise-peer-urls <urls>', "this member's peer URLs", parseUrlsFlag)
     .option(
       '--bump-revision <count>',
       'amount to add to the revision, so that clients detect the restore',
@@ -144,7 +144,7 @@ async function fetchTo(platform: Platform, flags: EndpointFlags, target: DiskFil
 }
 
 /** Opens the file for random access. */
-function openSource({ disk }: Platform, path: string): { readonly source: ByteSource; close(): void } {
+function openSource({ disk }: Platform, path: string): { readonly source: RandomAccessFile; close(): void } {
   const file = disk.open(path)
   return {
     source: {

@@ -7,7 +7,7 @@ import { withAdmissionProblem } from '../../cluster/supervisor/admission-check.t
 import { connectControl, notRunning } from '../../cluster/supervisor/control-client.ts'
 import { renderStatus } from '../output/status-text.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
+import { addClusterFlags, type ClusterFlags, openSelectedCluster } from './cluster-flags.ts'
 import type { FoundCluster } from '../../cluster/state/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
@@ -26,7 +26,7 @@ export const status: Subcommand = {
       .action(() =>
         choose(async (shell) => {
           const flags = command.opts<ClusterFlags & { output: string; json?: boolean }>()
-          const { platform, found } = openCluster(shell, flags)
+          const { platform, found } = openSelectedCluster(shell, flags)
           const reported = await readStatus(shell, platform, found)
           if (reported === undefined) {
             const { message, found: seen, fixes } = notRunning(found)

@@ -5,12 +5,12 @@ import { nodesMax } from '../../cluster/definition/cluster-plan.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { absolute } from '../../cluster/state/directory/location.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
-import { type Config, configOf } from '../../harness/controller-test/config.ts'
+import { type Config, testConfigOf } from '../../harness/controller-test/config.ts'
 import { perturbationKinds } from '../../harness/controller-test/perturbation.ts'
 import { faultCounts, gapLines } from '../../harness/controller-test/coverage.ts'
 import { junitReport } from '../../harness/controller-test/report-junit.ts'
-import { reportPage } from '../../harness/controller-test/report-trace.ts'
-import { findingText, summaryOf } from '../../harness/controller-test/report-text.ts'
+import { controllerReportPage } from '../../harness/controller-test/report-trace.ts'
+import { findingText, controllerTestSummary } from '../../harness/controller-test/report-text.ts'
 import { search, UntestableError } from '../../harness/controller-test/search.ts'
 import type {
   ControllerTestOptions,
@@ -77,7 +77,7 @@ The scenario's files run in name order, each after the previous one has settled:
 
 Exit codes: 0 no findings, 1 findings, 2 inconclusive or nothing was tested.`
 
-export const testController: Subcommand = {
+export const testControllerSubcommand: Subcommand = {
   define: (command, choose) => {
     addVersionFlags(addFlags(command))
       .usage('(--samples <path> | --scenario <dir>) [options] -- <command...>')
@@ -182,11 +182,11 @@ async function run(shell: Shell, program: readonly string[], flags: Flags): Prom
     if (!flags.report && report.result === 'held') return undefined
     return save(
       `${directory}/report.html`,
-      reportPage(config.project?.workload.name ?? program.join(' '), report, replay),
+      controllerReportPage(config.project?.workload.name ?? program.join(' '), report, replay),
     )
   }
   const timeMs = config.timeMs && config.timeMs - (platform.clock.monotonicMs() - startMs)
-  const report = await follow(shell, platform, { ...config, timeMs }, (result) => {
+  const report = await runWithProgress(shell, platform, { ...config, timeMs }, (result) => {
     const text = onResult(result)
     if (!flags.json) shell.stdout.write(text)
     else if (result.text.startsWith('! ')) shell.stderr.write(text)
@@ -217,7 +217,7 @@ function closingText(report: ControllerTestReport, path: string | undefined): st
     ...gapLines(report).map((gap) => ` · ${gap}`),
     ...report.notes.map((note) => ` ! ${note}`),
     ...report.doubts.map((doubt) => ` ? ${doubt}`),
-    ` ${{ held: '✓', violated: '✗', unknown: '?' }[report.result]} ${summaryOf(report)}`,
+    ` ${{ held: '✓', violated: '✗', unknown: '?' }[report.result]} ${controllerTestSummary(report)}`,
     ...(report.perturbations.planned === 0 ? [] : [`   faults  ${faultCounts(report)}`]),
     ...(path === undefined ? [] : [`   report  ${fileUrl(path)}`]),
   ]
@@ -242,7 +242,7 @@ async function readConfig(
     const invariants =
       flags.invariants === undefined ? {} : await loadInvariants(absolute(shell, flags.invariants))
     const durations = { timeMs: time, settleMs: settle, recoveryMs: recovery, timeoutMs: timeout }
-    return await configOf({ ...options, ...durations, controller, invariants, stubs: stub })
+    return await testConfigOf({ ...options, ...durations, controller, invariants, stubs: stub })
   } catch (cause) {
     throw cannotTest('E_USAGE', cause)
   }
@@ -256,7 +256,7 @@ async function loadInvariants(path: string): Promise<Record<string, Invariant>> 
 }
 
 /** Runs the test, and shows which run is in progress. */
-async function follow(
+async function runWithProgress(
   shell: Shell,
   { clock }: Platform,
   config: Config,

@@ -12,7 +12,7 @@ import { formatTime } from '../../lib/platform/clock.ts'
 import { parseDurationFlag } from '../../lib/component/component-flags.ts'
 import { renderTable } from '../output/table.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
+import { addClusterFlags, type ClusterFlags, openSelectedCluster } from './cluster-flags.ts'
 
 interface TokenFlags extends ClusterFlags {
   readonly role: MachineRole
@@ -46,7 +46,7 @@ export const token: Subcommand = {
       .argument('<token>', 'the token, or its id')
     revoke.action((target: string) =>
       choose(async (shell) => {
-        const { platform, found } = openCluster(shell, flagsOf(revoke))
+        const { platform, found } = openSelectedCluster(shell, flagsOf(revoke))
         shell.stdout.write(
           ` ✓ revoked the token ${await revokeToken(platform, found, target)}; machines that have joined stay\n`,
         )
@@ -57,7 +57,7 @@ export const token: Subcommand = {
 }
 
 async function runCreate(shell: Shell, flags: TokenFlags): Promise<number> {
-  const { platform, found } = openCluster(shell, flags)
+  const { platform, found } = openSelectedCluster(shell, flags)
   const control = connectControl(platform, found)
   control?.close()
   const { command, isListed } = await issueToken(platform, found, {
@@ -72,7 +72,7 @@ async function runCreate(shell: Shell, flags: TokenFlags): Promise<number> {
 }
 
 async function runList(shell: Shell, flags: TokenFlags): Promise<number> {
-  const { platform, found } = openCluster(shell, flags)
+  const { platform, found } = openSelectedCluster(shell, flags)
   const tokens = (await listTokens(platform, found)).map(({ id, role, expiresMs, isRevoked = false }) => ({
     id,
     role,

@@ -5,14 +5,14 @@ import type { Shell } from '../../cluster/host/shell.ts'
 import { requireControl, notRunning } from '../../cluster/supervisor/control-client.ts'
 import { toneSigns } from '../../cluster/dashboard/phrases.ts'
 import type { StreamEvent } from '../../cluster/dashboard/protocol.ts'
-import { emptyRecording, readEvents, record } from '../../cluster/dashboard/recording.ts'
+import { emptyRecording, readStreamEvents, withStreamEvent } from '../../cluster/dashboard/recording.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
 import { onTerminalKeys } from '../../lib/platform/node/prompt.ts'
 import { outputForm, paint } from '../output/steps.ts'
 import { controlSequence } from '../output/terminal.ts'
 import { renderTop, topHelp } from '../output/top-screen.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
+import { addClusterFlags, type ClusterFlags, openSelectedCluster } from './cluster-flags.ts'
 
 interface TopFlags extends ClusterFlags {
   readonly once?: boolean
@@ -49,13 +49,13 @@ export const top: Subcommand = {
 }
 
 async function runTop(shell: Shell, flags: TopFlags): Promise<number> {
-  const { platform, found } = openCluster(shell, flags)
+  const { platform, found } = openSelectedCluster(shell, flags)
   const control = requireControl(platform, found)
   const quit = new AbortController()
   for (const signal of ['SIGINT', 'SIGTERM'] as const) shell.onSignal(signal, () => quit.abort())
   try {
     const body = await control.events(quit.signal)
-    const stream = readEvents(() => body.read())
+    const stream = readStreamEvents(() => body.read())
     if (flags.json) await printEvents(shell, stream)
     else if (shell.stdout.isTty && !flags.once) await redraw(shell, stream, () => quit.abort())
     else if (await printOnce(shell, stream)) return exitCodes.ok
@@ -77,7 +77,7 @@ async function printEvents(shell: Shell, stream: Stream): Promise<void> {
 async function printOnce(shell: Shell, stream: Stream): Promise<boolean> {
   let recording = emptyRecording
   for await (const events of stream) {
-    recording = events.reduce(record, recording)
+    recording = events.reduce(withStreamEvent, recording)
     if (recording.frames.length < framesPerSnapshot) continue
     shell.stdout.write(`${renderTop(recording, { columns: shell.stdout.columns(), rows: 50 }).join('\n')}\n`)
     return true
@@ -97,7 +97,7 @@ async function redraw(shell: Shell, stream: Stream, quit: () => void): Promise<v
   stdout.write(screen.enter)
   try {
     for await (const events of stream) {
-      recording = events.reduce(record, recording)
+      recording = events.reduce(withStreamEvent, recording)
       const lines = isHelpShown
         ? topHelp
         : renderTop(recording, { columns: stdout.columns() - 1, rows: stdout.rows?.() || 24 })

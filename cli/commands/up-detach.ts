@@ -5,10 +5,10 @@
 
 import { CliError, type ErrorCode, exitCodes, type Fix } from '../../lib/component/cli-error.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
-import { lockDirectory, nameAt, prepareDirectory } from '../../cluster/state/directory/directory.ts'
+import { lockClusterDirectory, nameAt, prepareDirectory } from '../../cluster/state/directory/directory.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
-import type { Step } from '../../cluster/lifecycle/bring-up.ts'
+import type { StartupStep } from '../../cluster/lifecycle/bring-up.ts'
 import { version } from '../../cluster/version.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import { createNodeClock } from '../../lib/platform/node/clock.ts'
@@ -43,7 +43,7 @@ export async function detach(shell: Shell, options: DetachOptions): Promise<numb
     processes: createNodeProcesses(),
   }
   prepareDirectory(platform.files, options.dir)
-  lockDirectory(platform, {
+  lockClusterDirectory(platform, {
     dir: options.dir,
     name: nameAt(platform.files, options.dir) ?? options.name,
   }).release()
@@ -128,7 +128,7 @@ async function follow(
     const lines = rest.split('\n')
     rest = lines.pop() ?? ''
     for (const line of lines) {
-      const code = pass(shell, options, line)
+      const code = printLogLine(shell, options, line)
       if (code !== undefined) return code
     }
     if (isLast) throw supervisorEnded(options, log.path)
@@ -138,7 +138,7 @@ async function follow(
 
 /** One line of the supervisor's log. */
 type SupervisorEvent =
-  | ({ readonly type: 'step' } & Step)
+  | ({ readonly type: 'step' } & StartupStep)
   | { readonly type: 'note'; readonly note: string }
   | ReadyEvent
   | {
@@ -151,7 +151,7 @@ type SupervisorEvent =
   | { readonly type: 'stopped' }
 
 /** Prints one line. Returns the exit code if startup has finished. */
-function pass(shell: Shell, options: DetachOptions, line: string): number | undefined {
+function printLogLine(shell: Shell, options: DetachOptions, line: string): number | undefined {
   const event = parse(line)
   if (event === undefined) {
     shell.stderr.write(`${line}\n`)

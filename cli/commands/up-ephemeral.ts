@@ -1,7 +1,7 @@
 /** `skedia up --ephemeral`: a cluster for one test, deleted even if the test crashes. */
 import { CliError } from '../../lib/component/cli-error.ts'
 import { readClusterFile } from '../../cluster/definition/cluster-file.ts'
-import { lockDirectory } from '../../cluster/state/directory/directory.ts'
+import { lockClusterDirectory } from '../../cluster/state/directory/directory.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { removeAbandonedClusters } from '../../cluster/lifecycle/abandoned-clusters.ts'
@@ -26,7 +26,7 @@ export async function runEphemeral(shell: Shell, dir: string, run: () => Promise
     const cluster = readClusterFile(platform.files, dir)
     if (cluster !== undefined) {
       // Throws if a concurrent `up` locked the directory first and therefore owns the cluster.
-      lockDirectory(platform, { dir, name: cluster.name }).release()
+      lockClusterDirectory(platform, { dir, name: cluster.name }).release()
       await purge(platform, shell, { dir, cluster })
     }
   }

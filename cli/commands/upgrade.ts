@@ -12,7 +12,7 @@ import { checkUpgrade } from '../../cluster/lifecycle/take-over.ts'
 import { parseFeatureGates, parseKubernetesVersion } from '../../lib/component/feature-flags.ts'
 import { outputForm } from '../output/steps.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { openCluster } from './cluster-flags.ts'
+import { openSelectedCluster } from './cluster-flags.ts'
 import { addWaitingFlags, type OperationFlags } from './operation.ts'
 import { spawnSupervisor } from './up-detach.ts'
 
@@ -28,7 +28,7 @@ export const upgrade: Subcommand = {
 }
 
 async function runUpgrade(shell: Shell, flags: UpgradeFlags): Promise<number> {
-  const { platform, found } = openCluster(shell, flags)
+  const { platform, found } = openSelectedCluster(shell, flags)
   const { cluster, dir } = found
   const { kubernetesVersion, featureGates, timeout } = flags
   requireControl(platform, found).close()

@@ -4,7 +4,7 @@ import { pods } from '../../lib/api/core/pod.ts'
 import { findCondition } from '../../lib/api/meta/conditions.ts'
 import { ApiError, isNotFound } from '../../lib/api/meta/status.ts'
 import type { Pod } from '../../lib/api/persisted.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
 import { clusterPaths } from '../../cluster/definition/cluster-file.ts'
 import { nameFlag } from '../../cluster/host/messages/hints.ts'
@@ -17,11 +17,11 @@ import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import {
   decideAgain,
-  defaultSettings,
-  type Explanation,
+  defaultSchedulerSettings,
+  type SchedulingExplanation,
   findRecordedDecision,
 } from '../../scheduler/index.ts'
-import { clientOf, readApiAccess } from '../../lib/component/api-access.ts'
+import { clientFromSettings, readApiAccess } from '../../lib/component/api-access.ts'
 import { renderWhy, type WhyReport } from '../output/why-text.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags } from './cluster-flags.ts'
@@ -36,7 +36,7 @@ interface WhyFlags extends ClusterFlags {
 
 interface Inquiry {
   readonly platform: Platform
-  readonly client: ApiClient
+  readonly client: ComponentClient
   readonly pod: Pod
   /** The scheduler's configuration file. */
   readonly config: string | undefined
@@ -69,7 +69,7 @@ async function runWhy(shell: Shell, name: string, flags: WhyFlags): Promise<numb
   const kubeconfig = found ? clusterPaths(found.dir).kubeconfig : (flags.kubeconfig ?? '')
   const access = await readApiAccess(platform.files, { kubeconfig })
   const namespace = flags.namespace ?? access.context.namespace ?? 'default'
-  const client = clientOf(platform, access, 'skedia-why')
+  const client = clientFromSettings(platform, access, 'skedia-why')
   try {
     const pod = await client.resource(pods, namespace).get(name)
     const recorded = flags.now || flags.config ? undefined : await findRecordedDecision(client, pod)
@@ -105,10 +105,15 @@ async function runWhy(shell: Shell, name: string, flags: WhyFlags): Promise<numb
   }
 }
 
-async function dryRun({ platform, client, pod, config }: Inquiry): Promise<Explanation | undefined> {
+async function dryRun({
+  platform,
+  client,
+  pod,
+  config,
+}: Inquiry): Promise<SchedulingExplanation | undefined> {
   const settings =
     config === undefined
-      ? defaultSettings()
+      ? defaultSchedulerSettings()
       : (await schedulerConfigurationAt(platform.files, config)).settings
   const attempted = "list nodes, pods and volumes, which requires a scheduler's read permissions"
   return withDeadline({ clock: platform.clock, timeoutMs: listTimeoutMs, attempted }, (signal) =>

@@ -19,7 +19,7 @@ import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { checkApiserverArgs, checkOwnPorts, parserOf } from './config-extra-args.ts'
-import { type ConfigFile, parseConfigFile } from './config-file.ts'
+import { type ClusterConfigFile, parseClusterConfig } from './config-file.ts'
 import type { NodeEntry } from './config-nodes.ts'
 import { ConfigError } from './config-values.ts'
 
@@ -62,7 +62,7 @@ export async function applyConfig<Flags extends OptionValues>(
       directory: isPipedInput(path) ? shell.cwd : path.slice(0, path.lastIndexOf('/')),
       home: shell.env['HOME'],
     }
-    const file = await parseConfigFile(platform.files.readText(path), up, base)
+    const file = await parseClusterConfig(platform.files.readText(path), up, base)
     const existing = clusterAt(
       platform,
       dirForUp(
@@ -114,7 +114,7 @@ export async function applyConfig<Flags extends OptionValues>(
 function merge<Flags extends OptionValues>(
   shell: Shell,
   up: Subcommand,
-  { options }: ConfigFile,
+  { options }: ClusterConfigFile,
   applies: (key: string) => boolean,
 ): Flags {
   const own = shell.args.slice(1)

@@ -1,9 +1,9 @@
 import t from 'tap'
-import { decodeText } from '../../lib/platform/encoding/text-encoding.ts'
+import { decodeTextFile } from '../../lib/platform/encoding/text-encoding.ts'
 import { up } from '../commands/up.ts'
-import { parseConfigFile } from './config-file.ts'
+import { parseClusterConfig } from './config-file.ts'
 
-const parse = (text: string) => parseConfigFile(text, up, { directory: '/team', home: '/home/me' })
+const parse = (text: string) => parseClusterConfig(text, up, { directory: '/team', home: '/home/me' })
 const argumentsOf = async (text: string) => [...(await parse(text)).options.values()].flat()
 
 t.test('keys become flags, with lists, mappings and paths relative to the file', async (t) => {
@@ -67,7 +67,7 @@ t.test('a file is read as editors save it', async (t) => {
     Buffer.from(`---\n${text}---\n`),
     Buffer.from('{\n\t"name": "dev",\n\t"members": 1\n}'),
   ]
-  for (const bytes of saved) t.same(await argumentsOf(decodeText(bytes)), ['--name=dev', '--members=1'])
+  for (const bytes of saved) t.same(await argumentsOf(decodeTextFile(bytes)), ['--name=dev', '--members=1'])
 })
 
 t.test('a mistake is refused, with its key or line', async (t) => {

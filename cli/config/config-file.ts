@@ -12,10 +12,10 @@ import {
   mappingAt,
   parseArguments,
   type PathBase,
-  textAt,
+  configTextAt,
 } from './config-values.ts'
 
-export interface ConfigFile {
+export interface ClusterConfigFile {
   /** Arguments of `up`, by key. */
   readonly options: ReadonlyMap<string, readonly string[]>
   readonly extraArgs: ExtraArgs | undefined
@@ -27,7 +27,11 @@ export interface ConfigFile {
 const nestingMax = 16
 
 /** Reads no other file. @throws ConfigError */
-export async function parseConfigFile(text: string, up: Subcommand, base: PathBase): Promise<ConfigFile> {
+export async function parseClusterConfig(
+  text: string,
+  up: Subcommand,
+  base: PathBase,
+): Promise<ClusterConfigFile> {
   const command = parserOf(up)
   const flags = command.options.filter((option) => !option.hidden && option.long !== '--config')
   const keys = [...flags.map((option) => option.attributeName()), 'extraArgs', 'podCidr', 'serviceCidr']
@@ -43,7 +47,7 @@ export async function parseConfigFile(text: string, up: Subcommand, base: PathBa
     if (args.length > 0) options.set(key, args)
   }
   const range = (key: keyof AddressRanges) =>
-    fields[key] === undefined ? undefined : textAt(key, fields[key])
+    fields[key] === undefined ? undefined : configTextAt(key, fields[key])
   const ranges = { podCidr: range('podCidr'), serviceCidr: range('serviceCidr') }
   const problem = rangeProblem(ranges)
   if (problem !== undefined) throw new ConfigError(problem)

@@ -7,7 +7,7 @@ import { nodesMax } from '../../cluster/definition/cluster-plan.ts'
 import { nodeNameProblem } from '../../cluster/definition/node-identity.ts'
 import { isMachineAddress } from '../../cluster/machines/machine-options.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import { ConfigError, mappingAt, textAt } from './config-values.ts'
+import { ConfigError, mappingAt, configTextAt } from './config-values.ts'
 
 export interface NodeEntry extends NodeIdentity {
   /** The address of the node's machine, in a cluster of several machines. */
@@ -31,7 +31,8 @@ export function parseNodes(list: readonly unknown[]): readonly NodeEntry[] {
 
 function parseNode(at: string, item: unknown): NodeEntry {
   const fields = mappingAt(at, item, ['name', 'address', 'labels', 'taints'])
-  const text = (key: string) => (fields[key] === undefined ? undefined : textAt(`${at}.${key}`, fields[key]))
+  const text = (key: string) =>
+    fields[key] === undefined ? undefined : configTextAt(`${at}.${key}`, fields[key])
   const name = text('name')
   const address = text('address')
   const problem = name === undefined ? undefined : nodeNameProblem(name)
@@ -51,7 +52,7 @@ function parseNode(at: string, item: unknown): NodeEntry {
 function parseLabels(at: string, value: unknown): Readonly<Record<string, string>> {
   // A label may be empty.
   const entries = Object.entries(mappingAt(at, value)).map(
-    ([key, one]) => [key, textAt(`${at}.${key}`, one ?? '')] as const,
+    ([key, one]) => [key, configTextAt(`${at}.${key}`, one ?? '')] as const,
   )
   for (const [key, text] of entries) {
     requirePair(`${at}.${key}`, key, text)
@@ -68,7 +69,7 @@ function parseLabels(at: string, value: unknown): Readonly<Record<string, string
 /** Parses a taint that is written as for kubectl or as an API object. Returns it as `key=value:effect`. */
 function parseTaint(at: string, item: unknown): string {
   const fields = typeof item === 'string' ? undefined : mappingAt(at, item, ['key', 'value', 'effect'])
-  const field = (name: string) => textAt(`${at}.${name}`, fields?.[name] ?? '')
+  const field = (name: string) => configTextAt(`${at}.${name}`, fields?.[name] ?? '')
   const text = typeof item === 'string' ? item : `${field('key')}=${field('value')}:${field('effect')}`
   const [, key, value = '', effect] =
     /^([^=:]+)(?:=([^:]*))?:(NoSchedule|PreferNoSchedule|NoExecute)$/.exec(text) ?? []

@@ -26,7 +26,7 @@ export function mappingAt(at: string, value: unknown, known?: readonly string[])
  * `1.10`, `007` and `no`.
  * @throws ConfigError
  */
-export function textAt(at: string, value: unknown): string {
+export function configTextAt(at: string, value: unknown): string {
   if (typeof value === 'string') return value
   if (value === null) throw new ConfigError(`${at} has no value`)
   throw new ConfigError(
@@ -92,7 +92,7 @@ function scalarAt(at: string, option: Option, value: unknown, { directory, home 
   const text =
     !needsText && (typeof value === 'number' || typeof value === 'boolean')
       ? String(value)
-      : textAt(at, value)
+      : configTextAt(at, value)
   if (!takesPath(option) || text === '' || text === '-' || text.startsWith('/')) return text
   return text.startsWith('~/') && home ? home + text.slice(1) : `${directory}/${text.replace(/^\.\//, '')}`
 }

@@ -13,7 +13,7 @@ import { clusterIdentity } from '../../cluster/state/pki/identities.ts'
 import { withNodeAccess } from '../../cluster/network/rootless/node-tunnel.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { type ControlClient, connectControl } from '../../cluster/supervisor/control-client.ts'
-import { logBytesMax } from '../../cluster/supervisor/log-files.ts'
+import { processLogBytesMax } from '../../cluster/supervisor/log-files.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
@@ -155,7 +155,7 @@ function tableText(json: string): string {
 
 function endOf(files: Files, path: string): string {
   const sizeBytes = files.stat(path)?.sizeBytes ?? 0
-  const length = Math.min(sizeBytes, logBytesMax)
+  const length = Math.min(sizeBytes, processLogBytesMax)
   return new TextDecoder().decode(files.readBytes(path, { position: sizeBytes - length, length }))
 }
 

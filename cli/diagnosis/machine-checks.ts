@@ -12,7 +12,7 @@ import { raiseOpenFilesCommand } from '../../lib/platform/connections/open-files
 import type { Platform } from '../../lib/platform/platform.ts'
 import { renderTable } from '../output/table.ts'
 
-export interface Finding {
+export interface MachineFinding {
   readonly check: string
   /** `limited`: a cluster works but lacks a feature. `broken`: a cluster or its pods do not work. */
   readonly result: 'ok' | 'limited' | 'broken'
@@ -28,7 +28,10 @@ const openFilesMin = 1024
 const signs = { ok: '✓', limited: '!', broken: '✗' }
 const containersCheck = 'real containers'
 
-export async function checkMachine(shell: Shell, platform: CheckPlatform): Promise<readonly Finding[]> {
+export async function checkMachine(
+  shell: Shell,
+  platform: CheckPlatform,
+): Promise<readonly MachineFinding[]> {
   const home = stateHome(shell, platform.files)
   let existing = home
   while (existing !== '/' && spaceAt(existing) === undefined)
@@ -48,13 +51,13 @@ export async function checkMachine(shell: Shell, platform: CheckPlatform): Promi
   ]
 }
 
-export function canRunContainers(findings: readonly Finding[]): boolean {
+export function canRunContainers(findings: readonly MachineFinding[]): boolean {
   return findings.every(({ check, result }) =>
     check === containersCheck ? result === 'ok' : result !== 'broken',
   )
 }
 
-export function renderFindings(findings: readonly Finding[]): string {
+export function renderFindings(findings: readonly MachineFinding[]): string {
   const rows = findings.flatMap(({ check, result, found, fix }) => [
     [`${signs[result]} ${check}`, found],
     ...(fix === undefined ? [] : [['', `fix: ${fix}`]]),
@@ -63,7 +66,7 @@ export function renderFindings(findings: readonly Finding[]): string {
 }
 
 /** Returns a finding only if LevelDB cannot be loaded, as on the few hosts that have no prebuilt binary. */
-function checkLevel(): readonly Finding[] {
+function checkLevel(): readonly MachineFinding[] {
   try {
     requireLevel()
     return []
@@ -77,7 +80,7 @@ async function checkStateDirectory(
   platform: CheckPlatform,
   home: string,
   existing: string,
-): Promise<Finding> {
+): Promise<MachineFinding> {
   const check = 'state directory'
   const fix = 'export XDG_STATE_HOME=/a/writable/directory/with/free/space'
   if ((await tryTool(platform, ['sh', '-c', 'test -d "$0" && test -w "$0"', existing])) === undefined)
@@ -91,7 +94,7 @@ async function checkStateDirectory(
 }
 
 /** Node raises its soft limit to the hard limit, and the shell inherits it. */
-async function checkOpenFiles(shell: Shell, platform: CheckPlatform): Promise<Finding> {
+async function checkOpenFiles(shell: Shell, platform: CheckPlatform): Promise<MachineFinding> {
   const limit = (await tryTool(platform, ['sh', '-c', 'ulimit -n']))?.trim() ?? 'unknown'
   const finding = { check: 'open files', found: `${limit} per process` }
   return Number(limit) < openFilesMin
@@ -103,7 +106,7 @@ async function checkOpenFiles(shell: Shell, platform: CheckPlatform): Promise<Fi
     : { ...finding, result: 'ok' }
 }
 
-async function checkKubectl(shell: Shell, platform: CheckPlatform): Promise<Finding> {
+async function checkKubectl(shell: Shell, platform: CheckPlatform): Promise<MachineFinding> {
   const check = 'kubectl'
   const output = await tryTool(platform, ['kubectl', 'version', '--client'])
   if (output !== undefined)
@@ -118,8 +121,8 @@ async function checkContainers(
   shell: Shell,
   platform: CheckPlatform,
   dir: string,
-): Promise<readonly Finding[]> {
-  const limited = (check: string, found: string, fix?: string): Finding => ({
+): Promise<readonly MachineFinding[]> {
+  const limited = (check: string, found: string, fix?: string): MachineFinding => ({
     check,
     result: 'limited',
     found,

@@ -1,7 +1,7 @@
 /** The live checks of `skedia doctor`: starts a temporary two-node cluster and runs pods in it. */
 import { pods } from '../../lib/api/core/pod.ts'
 import type { Pod } from '../../lib/api/types.ts'
-import { type ApiClient, createApiClient } from '../../lib/client/index.ts'
+import { type ComponentClient, createApiClient } from '../../lib/client/index.ts'
 import { endpointOf } from '../../cluster/definition/configuration.ts'
 import { limitationsOf } from '../../cluster/lifecycle/limitations.ts'
 import { stateHome } from '../../cluster/state/directory/location.ts'
@@ -12,7 +12,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import { toHex } from '../../lib/platform/encoding/hex.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import type { Finding } from './machine-checks.ts'
+import type { MachineFinding } from './machine-checks.ts'
 
 interface TrialOptions {
   /** An image to pull. Without one, nothing outside this machine is contacted. */
@@ -23,7 +23,7 @@ interface TrialOptions {
 
 interface Trial extends TrialOptions {
   readonly platform: Platform
-  readonly client: ApiClient
+  readonly client: ComponentClient
 }
 
 const builtInImage = 'skedia.local/web:1'
@@ -32,11 +32,11 @@ const firewallFix = 'see "Pods or nodes cannot connect" in docs/troubleshooting.
 const pollMs = 100
 
 /** The cluster removes itself even if this process is killed. */
-export async function runTrial(
+export async function runTrialCluster(
   shell: Shell,
   platform: Platform,
   options: TrialOptions,
-): Promise<readonly Finding[]> {
+): Promise<readonly MachineFinding[]> {
   const { files, random } = platform
   const name = `doctor-${toHex(random.bytes(3))}`
   const dir = `${stateHome(shell, files)}/${name}`
@@ -62,7 +62,7 @@ export async function runTrial(
       started,
       ...(await runPods({ ...options, platform, client })),
       ...limitationsOf(platform, running).map(
-        (found): Finding => ({ check: 'limitation', result: 'limited', found }),
+        (found): MachineFinding => ({ check: 'limitation', result: 'limited', found }),
       ),
     ]
   } finally {
@@ -71,7 +71,7 @@ export async function runTrial(
   }
 }
 
-async function runPods(trial: Trial): Promise<readonly Finding[]> {
+async function runPods(trial: Trial): Promise<readonly MachineFinding[]> {
   let serverIp: string | undefined
   const container = await attempt(
     'container',
@@ -151,7 +151,7 @@ async function runPod(
   }
 }
 
-async function attempt(check: string, fix: string, run: () => Promise<string>): Promise<Finding> {
+async function attempt(check: string, fix: string, run: () => Promise<string>): Promise<MachineFinding> {
   try {
     return { check, result: 'ok', found: await run() }
   } catch (error) {

@@ -12,7 +12,7 @@ import { sleep } from '../../lib/platform/clock.ts'
 import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { warn, warnOfUnknownOptions } from '../../lib/platform/node/warnings.ts'
-import type { Call } from '../../lib/trace/trace.ts'
+import type { TracedCall } from '../../lib/trace/trace.ts'
 import type { SearchLimits } from '../../harness/checkers/engine/budget.ts'
 import type { Model } from '../../harness/checkers/models/model.ts'
 import { readHistoryFile } from '../../harness/history/history-file.ts'
@@ -35,7 +35,7 @@ import {
   type Schedule,
   type WrittenSchedule,
 } from '../../lib/faults/fault.ts'
-import { parseScenario, runScenario, scenarioOf } from '../../harness/sim/index.ts'
+import { parseScenario, runScenario, generateScenario } from '../../harness/sim/index.ts'
 import { staleReadLoad, storeKinds, storeTriggers } from '../../harness/sim/scenarios/profiles.ts'
 import { memberNames } from '../../harness/sim/scenarios/scenario.ts'
 import { isSimulated } from '../../harness/sim/faults/sim-target.ts'
@@ -161,8 +161,8 @@ export async function simulate(written: WrittenSchedule, options: SimulateOption
   const { scope = 'store', members = 3, seed = 1, reads, task } = options
   // `parseScenario` refuses anything but a list, and says why.
   const schedule = Array.isArray(written) ? completed(written) : trusted<Schedule>(written)
-  const blank = scenarioOf(scope, BigInt(seed), { members, reads, schedule: [] })
-  const scenario = scenarioOf(scope, BigInt(seed), {
+  const blank = generateScenario(scope, BigInt(seed), { members, reads, schedule: [] })
+  const scenario = generateScenario(scope, BigInt(seed), {
     members,
     // Tunable limits are global, and the caller's process may run other clusters.
     hasSmallLimits: false,
@@ -171,7 +171,7 @@ export async function simulate(written: WrittenSchedule, options: SimulateOption
   })
   const refused = schedule.find((fault) => !isSimulated(fault))
   if (refused) throw new UnsupportedFault('the simulation', refused)
-  const calls: Call[] = []
+  const calls: TracedCall[] = []
   const { run } = await countingSimulation(() =>
     runScenario(scenario, {
       isRecorded: true,

@@ -17,7 +17,7 @@ import {
   openRunningCluster,
   portsPerMember,
   runCheck,
-  type Subject,
+  type CheckSubject,
   startOwnMembers,
 } from '../../harness/real/index.ts'
 import type { Run } from '../../harness/report/index.ts'
@@ -28,7 +28,7 @@ import type { Platform } from '../../lib/platform/platform.ts'
 import { preservingRecords } from '../../lib/trace/records.ts'
 import { type ClusterFlags } from '../commands/cluster-flags.ts'
 
-export interface TargetFlags extends ClusterFlags {
+export interface CheckTargetFlags extends ClusterFlags {
   readonly target: 'cluster' | 'api' | 'skedia' | 'etcd'
   readonly faults?: readonly FaultFamily[]
   readonly members?: number
@@ -56,13 +56,13 @@ type Obstacles = Partial<Record<FaultFamily, string | false>>
 export const defaultCheckPort = 23_790
 
 /** Starts nothing yet. @throws CliError */
-export function chooseTarget(shell: Shell, platform: Platform, flags: TargetFlags): CheckTarget {
+export function chooseTarget(shell: Shell, platform: Platform, flags: CheckTargetFlags): CheckTarget {
   return flags.target === 'cluster' || flags.target === 'api'
     ? runningCluster(shell, platform, flags)
     : ownMembers(shell, platform, flags, flags.target)
 }
 
-function runningCluster(shell: Shell, platform: Platform, flags: TargetFlags): CheckTarget {
+function runningCluster(shell: Shell, platform: Platform, flags: CheckTargetFlags): CheckTarget {
   if (flags.members !== undefined || flags.basePort !== undefined || !flags.namespaces)
     refuse('--members, --base-port and --no-namespaces require --target skedia or --target etcd', {
       command: 'skedia check --target skedia',
@@ -84,7 +84,7 @@ function runningCluster(shell: Shell, platform: Platform, flags: TargetFlags): C
   }
 }
 
-function runningApi(platform: Platform, found: FoundCluster, flags: TargetFlags): CheckTarget {
+function runningApi(platform: Platform, found: FoundCluster, flags: CheckTargetFlags): CheckTarget {
   const storeOnly = faultFamilies.filter((family) => !apiFamilies.some((each) => each === family))
   const obstacles = Object.fromEntries(storeOnly.map((family) => [family, 'it affects only store members']))
   const isOlder = found.cluster.skediaVersion !== version && 'the cluster runs another release'
@@ -112,7 +112,7 @@ function runningApi(platform: Platform, found: FoundCluster, flags: TargetFlags)
   }
 }
 
-function storeTarget(platform: Platform, subject: Subject): OpenTarget {
+function storeTarget(platform: Platform, subject: CheckSubject): OpenTarget {
   return {
     title: subject.title,
     run: (plan) =>
@@ -124,7 +124,7 @@ function storeTarget(platform: Platform, subject: Subject): OpenTarget {
 function ownMembers(
   shell: Shell,
   platform: Platform,
-  flags: TargetFlags,
+  flags: CheckTargetFlags,
   program: 'skedia' | 'etcd',
 ): CheckTarget {
   const { members: count = 3, basePort = defaultCheckPort } = flags
@@ -189,7 +189,11 @@ function diskObstacles(missing: string | undefined): Obstacles {
 }
 
 /** The requested faults. The default is all supported ones that mount no file system. */
-function chooseFamilies({ faults }: TargetFlags, members: number, given: Obstacles): readonly FaultFamily[] {
+function chooseFamilies(
+  { faults }: CheckTargetFlags,
+  members: number,
+  given: Obstacles,
+): readonly FaultFamily[] {
   const alone = 'a single member has no peers'
   const obstacles: Obstacles = members > 1 ? given : { ...given, partition: alone, delay: alone }
   const possible = faultFamilies.filter((family) => !obstacles[family])

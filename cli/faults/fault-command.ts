@@ -2,11 +2,11 @@
 import type { Command } from 'commander'
 import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
 import { type ClusterFile, clusterPaths, isWorker } from '../../cluster/definition/cluster-file.ts'
-import { nodeNameOf } from '../../cluster/definition/node-identity.ts'
+import { nodeNameOfId } from '../../cluster/definition/node-identity.ts'
 import { rethrowRefusal, targetsOf } from '../../cluster/supervisor/roles.ts'
-import { addTargets, givenTargets, type TargetFlags } from './target-arguments.ts'
+import { addTargets, givenTargets, type FaultTargetFlags } from './target-arguments.ts'
 import type { WorkMeasurement } from '../../cluster/observer/faults/measured-work.ts'
-import { isPowerLoss, targetOf } from '../../lib/faults/active/active-fault.ts'
+import { isPowerLoss, faultTargetOf } from '../../lib/faults/active/active-fault.ts'
 import {
   isMember,
   isOfKind,
@@ -25,13 +25,13 @@ import { effectsOfActions, type FaultAction, undoActions } from '../../lib/fault
 import { codeOf, defined } from '../../lib/platform/assert.ts'
 import { type Clock, sleep } from '../../lib/platform/clock.ts'
 import { recordMeasurement } from '../../lib/trace/records.ts'
-import { addClusterFlags, openCluster } from '../commands/cluster-flags.ts'
+import { addClusterFlags, openSelectedCluster } from '../commands/cluster-flags.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { failoverMsOf, forecastText, type FaultResult, timelineText } from './fault-text.ts'
 
 const electionWaitMs = 3_000
 
-interface FaultFlags extends TargetFlags {
+interface FaultFlags extends FaultTargetFlags {
   readonly json?: boolean
   readonly measure: boolean
   readonly powerOff?: boolean
@@ -91,7 +91,7 @@ interface Reach {
 
 async function runFault(shell: Shell, run: FaultRun): Promise<number> {
   const { action, flags } = run
-  const opened = openCluster(shell, flags)
+  const opened = openSelectedCluster(shell, flags)
   const { platform, found } = opened
   const given = [run.targets, ...(flags.from ?? [])].map((group) =>
     givenTargets(found.cluster, group, flags, flags.from && ['rest', 'api']),
@@ -160,7 +160,7 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
 }
 
 /** Gives the dashboard the figure that this command prints. */
-function publish({ platform, found }: ReturnType<typeof openCluster>, outcome: FaultResult): void {
+function publish({ platform, found }: ReturnType<typeof openSelectedCluster>, outcome: FaultResult): void {
   const { acted, delayed, lost } = outcome
   const failoverMs = failoverMsOf(outcome)
   if (typeof failoverMs !== 'number') return
@@ -205,7 +205,7 @@ function reachOf(cluster: ClusterFile, { action, flags }: FaultRun, names: reado
   try {
     const { kind } = effectsOfActions[action]
     const targets = names.map((name) =>
-      flags.from ? parseTarget(name, layout) : targetOf(layout, kind, name),
+      flags.from ? parseTarget(name, layout) : faultTargetOf(layout, kind, name),
     )
     const processes = [...new Set(targets.flatMap((target) => processesOf(layout, target)))]
     // Measure only the store. Whether a partition stops any other work depends on where the API is.
@@ -237,7 +237,7 @@ function undoText(action: FaultAction, all: readonly Acted[], program: string, f
 
 async function measure(
   shell: Shell,
-  { platform, found }: ReturnType<typeof openCluster>,
+  { platform, found }: ReturnType<typeof openSelectedCluster>,
   fault: { run: FaultRun; reach: Reach; before: ClusterStatus; inject: () => Promise<FaultResult> },
 ): Promise<FaultResult> {
   const { run, reach, before } = fault
@@ -279,7 +279,7 @@ async function measure(
     onWarning: (text) => shell.stderr.write(` ! ${text}\n`),
   }
   const work = kinds.length > 0 ? () => measureWork(platform, found, kinds, options) : inject
-  const nodeNames = nodes.map((node) => nodeNameOf(found.cluster, node))
+  const nodeNames = nodes.map((node) => nodeNameOfId(found.cluster, node))
   const measuring =
     nodes.length > 0 ? measureMove(platform, found, nodeNames, { ...options, inject: work }) : work()
   return measuring.finally(() => {

@@ -5,13 +5,13 @@ import { CliError, type Fix } from '../../lib/component/cli-error.ts'
 import {
   adviceOnWorkload,
   type AnyModel,
-  type Fields,
+  type JepsenFields,
   HistoryExceedsHeap,
   type HistoryFile,
   historyPathOf,
   isFromCatalog,
   isNamedLock,
-  type KeySource,
+  type JepsenKeySource,
   loadHistory,
   notesOnFile,
   runOfFile,
@@ -33,7 +33,7 @@ import { concludeRun } from './run-outcome.ts'
 export interface HistoryFlags {
   readonly model: string
   readonly initial?: string | undefined
-  readonly keys?: KeySource | undefined
+  readonly keys?: JepsenKeySource | undefined
   readonly ignore?: string | undefined
   readonly runs: string
   readonly json?: boolean
@@ -46,8 +46,8 @@ const largeHistoryMin = 200_000
 
 export async function checkHistoryFile(shell: Shell, given: string, flags: HistoryFlags): Promise<number> {
   const path = historyPathOf(createNodeFiles(), given)
-  const sample: Fields[] = []
-  const onRecord = (record: Fields): void => {
+  const sample: JepsenFields[] = []
+  const onRecord = (record: JepsenFields): void => {
     if (sample.length < sampleMax && record['process'] !== 'nemesis') sample.push(record)
   }
   let file: HistoryFile | undefined
@@ -86,7 +86,7 @@ async function checkFile(
   const name = flags.model === 'register' && hasTransactions ? 'multi-register' : flags.model
   const options = await loadModel(shell, name, flags.initial)
   const file = isFromCatalog(options.model) ? withUnusedValues(read, options.model.inputFields) : read
-  refuseDoubts(path, file, flags, options.model)
+  refuseAmbiguousHistory(path, file, flags, options.model)
   const title = `${path}, by the model ${name}`
   const notes = notesOnFile(file, name, options.model)
   if (!flags.json) shell.stdout.write([title, ...notes].map((line) => `   ${line}\n`).join(''))
@@ -115,7 +115,7 @@ async function checkFile(
  * understand such a history.
  * @throws CliError
  */
-function refuseDoubts(path: string, file: HistoryFile, flags: HistoryFlags, model: AnyModel): void {
+function refuseAmbiguousHistory(path: string, file: HistoryFile, flags: HistoryFlags, model: AnyModel): void {
   if (!isFromCatalog(model)) return
   const fix = (change: Partial<HistoryFlags>, why: string): Fix => ({
     command: commandOf(path, { ...flags, ...change }),

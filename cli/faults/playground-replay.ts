@@ -6,7 +6,7 @@ import { version } from '../../cluster/version.ts'
 import { parseSavedRun, savedBytesMax, type SavedRun } from '../../harness/playground/script.ts'
 import { timedLine } from '../../harness/report/run-text.ts'
 import { CliError, exitCodes } from '../../lib/component/cli-error.ts'
-import { decodeText } from '../../lib/platform/encoding/text-encoding.ts'
+import { decodeTextFile } from '../../lib/platform/encoding/text-encoding.ts'
 import { type Files, FilesError } from '../../lib/platform/files.ts'
 import { counted } from '../../lib/trace/wording.ts'
 
@@ -14,7 +14,9 @@ const results = { good: 'held', bad: 'violated', warn: 'unknown', plain: 'unknow
 
 export function isPlaygroundRun(files: Files, path: string): boolean {
   try {
-    return /^\s*\{\s*"playground"\s*:/.test(decodeText(files.readBytes(path, { position: 0, length: 256 })))
+    return /^\s*\{\s*"playground"\s*:/.test(
+      decodeTextFile(files.readBytes(path, { position: 0, length: 256 })),
+    )
   } catch (error) {
     if (error instanceof FilesError) return false
     throw error
@@ -68,7 +70,7 @@ export async function replayPlaygroundRun(
 
 function readSavedRun(files: Files, path: string): SavedRun {
   try {
-    return parseSavedRun(decodeText(files.readBytes(path, { position: 0, length: savedBytesMax + 1 })))
+    return parseSavedRun(decodeTextFile(files.readBytes(path, { position: 0, length: savedBytesMax + 1 })))
   } catch (cause) {
     if (!(cause instanceof RangeError)) throw cause
     const fixes = [{ command: 'skedia playground', why: 'save the run again' }]

@@ -8,19 +8,19 @@ import { nameFlag } from '../../cluster/host/messages/hints.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
 import { KernelFaults } from '../../cluster/network/kernel-faults.ts'
-import { replicasOf, targetsOf } from '../../cluster/supervisor/roles.ts'
-import { addTargets, givenTargets, type TargetFlags } from './target-arguments.ts'
+import { componentReplicasOf, targetsOf } from '../../cluster/supervisor/roles.ts'
+import { addTargets, givenTargets, type FaultTargetFlags } from './target-arguments.ts'
 import type { Acted } from '../../cluster/supervisor/fault-commands.ts'
 import { connectControl, notRunning } from '../../cluster/supervisor/control-client.ts'
 import { lastFailure } from '../../cluster/supervisor/log-files.ts'
-import type { Action } from '../../lib/faults/actions.ts'
+import type { ProcessAction } from '../../lib/faults/actions.ts'
 import { describeRow } from '../../lib/faults/active/commands.ts'
 import { isMember, parseTarget, processesOf } from '../../lib/faults/active/fault-target.ts'
-import { layoutOf, wholeLayoutOf } from '../../cluster/definition/machines.ts'
+import { processLayoutOf, wholeLayoutOf } from '../../cluster/definition/machines.ts'
 import { remedyOf } from '../../lib/faults/targets.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import { startDeadline } from '../../cluster/host/start-deadline.ts'
-import { addClusterFlags, openCluster } from '../commands/cluster-flags.ts'
+import { addClusterFlags, openSelectedCluster } from '../commands/cluster-flags.ts'
 import { integer } from '../../lib/component/integer-flag.ts'
 import type { Subcommand } from '../subcommand.ts'
 
@@ -28,11 +28,11 @@ const readyTimeoutMs = 15_000
 const pollMs = 50
 
 interface Recovery {
-  readonly action: Action
+  readonly action: ProcessAction
   readonly done: string
 }
 
-type RecoveryFlags = TargetFlags & { readonly json?: boolean; readonly timeout?: number }
+type RecoveryFlags = FaultTargetFlags & { readonly json?: boolean; readonly timeout?: number }
 
 export function recoveryCommand(options: Recovery): Subcommand {
   return {
@@ -57,7 +57,7 @@ async function recover(
   given: readonly string[],
   flags: RecoveryFlags,
 ): Promise<number> {
-  const { platform, found } = openCluster(shell, flags)
+  const { platform, found } = openSelectedCluster(shell, flags)
   const { clock } = platform
   const targets = givenTargets(found.cluster, given, flags, action === 'heal' ? ['all'] : [])
   const timeoutMs = flags.timeout && flags.timeout * 1000
@@ -87,7 +87,7 @@ async function recover(
     for (const name of awaited) {
       const isLate = timeoutMs ? () => elapsedMs() > timeoutMs : startDeadline(platform, readyTimeoutMs)
       for (; !serves(status, name); status = await control.status()) {
-        if (isLate(pidOf(status, name)) || isHopeless(status, name)) {
+        if (isLate(pidOf(status, name)) || hasUnusableData(status, name)) {
           const reason = lastFailure(platform.files, `${clusterPaths(found.dir).logs}/${name}.log`).lastError
           throw notServing(name, Math.round(elapsedMs() / 1000), nameFlag(found), reason)
         }
@@ -134,14 +134,14 @@ function awaitedOf(cluster: ClusterFile, { name, kind }: Acted, status: ClusterS
   const hasMajority = 2 * members.filter((row) => running.includes(row.name)).length > members.length
   return (
     kind === 'partition' || kind === 'cluster'
-      ? layoutOf(cluster).processes
+      ? processLayoutOf(cluster).processes
       : processesOf(layout, parseTarget(name, layout))
   ).filter((one) => running.includes(one) && (hasMajority || status.quorum || isMember(one)))
 }
 
 /** Refuses to wait for a process that has another fault, which would only time out. @throws CliError */
-function requireNoOtherFault(status: ClusterStatus, action: Action, name: string, flag: string): void {
-  const replica = replicasOf(status).find((one) => one.name === name)
+function requireNoOtherFault(status: ClusterStatus, action: ProcessAction, name: string, flag: string): void {
+  const replica = componentReplicasOf(status).find((one) => one.name === name)
   const remedy = replica && remedyOf(replica)
   if (remedy === undefined) return
   throw new CliError({
@@ -164,7 +164,7 @@ function serves(status: ClusterStatus, name: string): boolean {
 }
 
 /** Whether the member can never serve again with its present directory. */
-function isHopeless({ members }: ClusterStatus, name: string): boolean {
+function hasUnusableData({ members }: ClusterStatus, name: string): boolean {
   return members.some(
     (row) => row.name === name && (row.role === 'forked' || (row.dataLost && row.restarts > 0)),
   )

@@ -7,7 +7,7 @@ import { isRole } from '../../lib/faults/targets.ts'
 import { parseTarget } from '../../lib/faults/active/fault-target.ts'
 import type { ClusterFlags } from '../commands/cluster-flags.ts'
 
-export interface TargetFlags extends ClusterFlags {
+export interface FaultTargetFlags extends ClusterFlags {
   readonly namespace?: string
 }
 
@@ -24,7 +24,7 @@ export function addTargets(command: Command, more = ''): Command {
 export function givenTargets(
   cluster: ClusterFile,
   targets: readonly string[],
-  { namespace = 'default' }: TargetFlags,
+  { namespace = 'default' }: FaultTargetFlags,
   words: readonly string[] = [],
 ): readonly string[] {
   for (const target of targets) {

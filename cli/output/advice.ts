@@ -3,13 +3,13 @@
  * passes the output of commands through `adaptAdvice`, so that each names a program that the user can run.
  */
 import type { Output } from '../../cluster/host/shell.ts'
-import { catalog } from '../catalog.ts'
+import { subcommandCatalog } from '../catalog.ts'
 
 /**
  * The commands that advice may suggest for this machine. `skedia join` is run on another machine, and no
  * advice starts a single component.
  */
-const commandNames = catalog
+const commandNames = subcommandCatalog
   .filter(({ name, group }) => name !== 'join' && group !== 'Single components')
   .map(({ name }) => name)
 

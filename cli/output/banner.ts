@@ -9,8 +9,8 @@ import {
 import { endpointOf } from '../../cluster/definition/configuration.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { clusterFlag, withProgram } from '../../cluster/host/messages/hints.ts'
-import type { Problem } from '../../lib/component/problem.ts'
-import { membersOf } from '../../cluster/state/store/store-members.ts'
+import type { ReportedProblem } from '../../lib/component/problem.ts'
+import { memberAddressesOf } from '../../cluster/state/store/store-members.ts'
 import type { RunningCluster } from '../../cluster/lifecycle/bring-up.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { renderProblems } from './status-text.ts'
@@ -35,7 +35,7 @@ export interface ReadyEvent {
   readonly toleratesLosing: number
   /** Only with local or joined machines. */
   readonly toleratesLosingMachines?: number | undefined
-  readonly problems: readonly Problem[]
+  readonly problems: readonly ReportedProblem[]
   /** Set if the store is an external etcd. */
   readonly etcdServers?: readonly string[]
   readonly apiservers: readonly string[]
@@ -71,7 +71,7 @@ export function readyEvent(running: {
     dir,
     runtime: cluster.runtime,
     limitations: running.limitations,
-    members: cluster.etcd ? 0 : membersOf(cluster).length,
+    members: cluster.etcd ? 0 : memberAddressesOf(cluster).length,
     role: cluster.machine?.role,
     join: running.join,
     toleratesLosing: running.status.toleratesLosing,

@@ -1,6 +1,6 @@
 /** The tables of `skedia profile --tool latency`. */
 import type { DeploymentProfile, WriteProfile } from '../../cluster/observer/profiling/latency/latency-run.ts'
-import { stages, syncTimes } from '../../cluster/observer/profiling/latency/write-stages.ts'
+import { writeStages, syncTimes } from '../../cluster/observer/profiling/latency/write-stages.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0)
@@ -24,11 +24,11 @@ export function renderStages({ writes, recordings }: WriteProfile): string {
   const heading = `${writes.length} writes, in ms`
   const width = Math.max(
     heading.length,
-    ...[...stages, ...details.map(([name]) => name)].map(({ length }) => length),
+    ...[...writeStages, ...details.map(([name]) => name)].map(({ length }) => length),
   )
   const line = (name: string, cells: readonly string[]): string =>
     `   ${name.padEnd(width)}${cells.map((cell) => cell.padStart(9)).join('')}\n`
-  const rows = stages
+  const rows = writeStages
     .map((stage) => {
       const times = writes.map(({ segments }) =>
         sum(segments.map((one) => (one.stage === stage ? one.endMs - one.startMs : 0))),

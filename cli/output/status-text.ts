@@ -1,5 +1,5 @@
 /** The text output of `skedia status`. */
-import type { Problem } from '../../lib/component/problem.ts'
+import type { ReportedProblem } from '../../lib/component/problem.ts'
 import type { ClusterStatus, MemberRow, ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
 import type { MachineRow } from '../../cluster/supervisor/machine-status.ts'
 import { formatAge, renderTable } from './table.ts'
@@ -34,7 +34,7 @@ function headline(status: ClusterStatus): string {
 }
 
 /** A fix that several problems share is printed only under the first of them. */
-export function renderProblems(problems: readonly Problem[], program: string): string {
+export function renderProblems(problems: readonly ReportedProblem[], program: string): string {
   const lines = problems.flatMap(({ severity, message, fixes }) => [
     ` ${severity === 'error' ? '✗' : '!'} ${message}\n`,
     ...fixes.map(

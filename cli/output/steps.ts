@@ -3,7 +3,7 @@
  * `NO_COLOR`, `--plain`), or as JSON lines. Nothing is redrawn, so the output also reads well in a log.
  */
 import type { Shell } from '../../cluster/host/shell.ts'
-import type { Step } from '../../cluster/lifecycle/bring-up.ts'
+import type { StartupStep } from '../../cluster/lifecycle/bring-up.ts'
 import { timeOfDay, type Tone } from '../../lib/trace/wording.ts'
 import { controlSequence } from './terminal.ts'
 
@@ -20,7 +20,7 @@ export function outputForm(
 }
 
 /** One finished step as text or JSON, with its line break. */
-export function renderStep(form: OutputForm, step: Step): string {
+export function renderStep(form: OutputForm, step: StartupStep): string {
   if (form === 'json') return `${JSON.stringify({ v: 1, type: 'step', ...step })}\n`
   const mark = form === 'colour' ? paint('green', '✓') : '✓'
   const time = `${Math.round(step.ms)} ms`.padStart(9)

@@ -1,12 +1,12 @@
 import t from 'tap'
-import { frameAt, hello, objectsWith } from '../../cluster/dashboard/testing/fixtures.ts'
+import { testFrameAt, hello, objectsWith } from '../../cluster/dashboard/testing/fixtures.ts'
 import { renderTop } from './top-screen.ts'
 
 void t.test('a failover fits a small terminal, and control characters are removed', async (t) => {
   const lines = renderTop(
     {
       hello,
-      frames: Array.from({ length: 110 }, (_, tick) => frameAt(tick)),
+      frames: Array.from({ length: 110 }, (_, tick) => testFrameAt(tick)),
       story: Array.from({ length: 30 }, () => ({ type: 'story', atMs: 0, tone: 'bad', text: '\u001b[2J' })),
       objects: new Map(objectsWith(10).map((row) => [row.uid, row])),
     },

@@ -1,5 +1,5 @@
 /** Renders the dashboard's recording as one text screen for `skedia top`. */
-import { counted, duration, timeOfDay } from '../../lib/trace/wording.ts'
+import { counted, describeDuration, timeOfDay } from '../../lib/trace/wording.ts'
 import {
   faultLabel,
   leasePhrase,
@@ -12,8 +12,8 @@ import {
   verdictPhrase,
 } from '../../cluster/dashboard/phrases.ts'
 import { lastFailover } from '../../cluster/dashboard/last-failover.ts'
-import type { Frame, Member, ObjectRow } from '../../cluster/dashboard/protocol.ts'
-import type { Recording } from '../../cluster/dashboard/recording.ts'
+import type { DashboardFrame, DisplayedMember, ObjectRow } from '../../cluster/dashboard/protocol.ts'
+import type { DashboardRecording } from '../../cluster/dashboard/recording.ts'
 import { renderTable } from './table.ts'
 
 const problemsMax = 3
@@ -23,7 +23,7 @@ const bars = '▁▂▃▄▅▆▇█'
 
 /** At most `rows` lines of `columns` characters. Events fill the remaining rows. */
 export function renderTop(
-  { hello, frames, story, objects }: Recording,
+  { hello, frames, story, objects }: DashboardRecording,
   { columns, rows }: { readonly columns: number; readonly rows: number },
 ): readonly string[] {
   const frame = frames.at(-1)
@@ -54,15 +54,15 @@ function table(rows: readonly (readonly string[])[]): readonly string[] {
   return renderTable(rows).split('\n').slice(0, -1)
 }
 
-function failoverLine(frame: Frame): string {
+function failoverLine(frame: DashboardFrame): string {
   const faults = separateFaults(frame)
   const failover = lastFailover(frame)
   const last = failover ? `last failover ${failover.figure} · ${failover.cost}` : 'no failover yet'
   return faults.length === 0 ? last : `${last}  ✗ ${faults.map(faultLabel).join(', ')}`
 }
 
-function memberCells({ name, role, term, log, lag, fsyncP99Ms }: Member): readonly string[] {
-  const fsync = fsyncP99Ms === null ? null : duration(fsyncP99Ms)
+function memberCells({ name, role, term, log, lag, fsyncP99Ms }: DisplayedMember): readonly string[] {
+  const fsync = fsyncP99Ms === null ? null : describeDuration(fsyncP99Ms)
   const commit = log && `${log.commitIndex}${term === null ? ' (old)' : ''}`
   return [name, role, term, commit, lag, fsync, log?.terms.slice(-12).join(' ')].map(
     (cell) => `${cell ?? '–'}`,
@@ -70,8 +70,8 @@ function memberCells({ name, role, term, log, lag, fsyncP99Ms }: Member): readon
 }
 
 /** One character for each frame. */
-function timeline({ members }: Frame, frames: readonly Frame[]): readonly string[] {
-  const lane = (label: string, signOf: (frame: Frame) => string) =>
+function timeline({ members }: DashboardFrame, frames: readonly DashboardFrame[]): readonly string[] {
+  const lane = (label: string, signOf: (frame: DashboardFrame) => string) =>
     label.padEnd(labelWidth) + frames.map(signOf).join('')
   return [
     ...members.map(({ name }, index) =>
@@ -82,13 +82,13 @@ function timeline({ members }: Frame, frames: readonly Frame[]): readonly string
   ]
 }
 
-function roleSign(member: Member | undefined): string {
+function roleSign(member: DisplayedMember | undefined): string {
   if (member === undefined || member.term === null) return '×'
   if (member.role === 'leader') return '█'
   return member.role === 'follower' ? '─' : '?'
 }
 
-function latencySign({ traffic }: Frame): string {
+function latencySign({ traffic }: DashboardFrame): string {
   const acknowledged = traffic.writes.filter(({ ok }) => ok)
   if (acknowledged.length === 0) return ' '
   const slowestMs = Math.max(1, ...acknowledged.map(({ latencyMs }) => latencyMs))
@@ -96,7 +96,7 @@ function latencySign({ traffic }: Frame): string {
 }
 
 /** Apiservers and Leases are always shown, other processes only if they are not ready. */
-function processLines({ processes, caches, leases, atMs }: Frame): readonly string[] {
+function processLines({ processes, caches, leases, atMs }: DashboardFrame): readonly string[] {
   const shown = processes.filter(({ kind, state }) => kind === 'apiserver' || state !== 'ready')
   return table([
     ...shown.map((one) => [`${one.kind} ${one.name}`, signed(processPhrase(one, caches))]),

@@ -1,5 +1,5 @@
 /** Formats the output of `skedia why`. Pure. */
-import type { Explanation } from '../../scheduler/index.ts'
+import type { SchedulingExplanation } from '../../scheduler/index.ts'
 import { renderTable } from './table.ts'
 
 /** Also the JSON of `skedia why --json`. */
@@ -15,7 +15,7 @@ export interface WhyReport {
   /** Undefined if the explanation comes from a dry run. */
   readonly recordedAt: string | undefined
   /** Undefined if no known profile has the pod's scheduler name. */
-  readonly explanation: Explanation | undefined
+  readonly explanation: SchedulingExplanation | undefined
 }
 
 /** The pod's placement, followed by tables of the feasible and the rejected nodes. */
@@ -55,7 +55,7 @@ function stateOf({ node, nominatedNode, gates, message }: WhyReport): string {
   return message ? `has no node: ${message}` : 'has no node yet.'
 }
 
-function renderScores({ chosen, plugins, fitting }: Explanation, isRecorded: boolean): string {
+function renderScores({ chosen, plugins, fitting }: SchedulingExplanation, isRecorded: boolean): string {
   if (plugins.length === 0)
     return fitting.map(({ node }) => `  ${node} fits; no scores were needed\n`).join('')
   const rows = fitting.map(({ node, total, scores }) => {

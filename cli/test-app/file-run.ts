@@ -6,7 +6,7 @@ import type { Cluster } from '../../cluster/library/types.ts'
 import type { FoundCluster } from '../../cluster/state/directory/location.ts'
 import type { Run } from '../../harness/checkers/run.ts'
 import { deploy } from '../../harness/real/application/application.ts'
-import { stateOf } from '../../harness/real/application/pod-observer.ts'
+import { podStatusEventOf } from '../../harness/real/application/pod-observer.ts'
 import { clientKey } from '../../harness/real/rollout/site.ts'
 import { nodes } from '../../lib/api/core/node.ts'
 import { isPodActive, isPodReady } from '../../lib/api/core/pod-conditions.ts'
@@ -73,7 +73,8 @@ async function reportingPods<T>(
     for (await cluster.sleep(podReportMs); !isDone; await cluster.sleep(podReportMs)) {
       const { items } = await cluster.client.resource(pods, namespace).list()
       const waiting = items.find((pod) => isPodActive(pod) && !isPodReady(pod))
-      if (waiting && !isDone) onProgress(`${waiting.metadata.name} is ${describePod(stateOf(waiting))}`)
+      if (waiting && !isDone)
+        onProgress(`${waiting.metadata.name} is ${describePod(podStatusEventOf(waiting))}`)
     }
   }
   // The loop ends with an error when the cluster closes.

@@ -21,12 +21,12 @@ export interface JsonSchema {
 }
 
 /** The keys and indexes that lead to a value. */
-export type ValuePath = readonly (string | number)[]
+export type DocumentPath = readonly (string | number)[]
 
 export class MistakeAtPath extends Error {
-  readonly path: ValuePath
+  readonly path: DocumentPath
 
-  constructor(path: ValuePath, message: string) {
+  constructor(path: DocumentPath, message: string) {
     super(message)
     this.path = path
   }
@@ -41,7 +41,7 @@ const typeNames = {
 } as const
 
 /** @throws MistakeAtPath for the first mistake */
-export function requireSchema(schema: JsonSchema, value: unknown, path: ValuePath = []): void {
+export function requireSchema(schema: JsonSchema, value: unknown, path: DocumentPath = []): void {
   const chosen = (schema.anyOf ?? [schema]).find((one) => accepts(one, value))
   if (chosen === undefined) {
     const found = value === null ? 'but has no value' : `found ${JSON.stringify(value).slice(0, 60)}`
@@ -66,7 +66,7 @@ export function requireSchema(schema: JsonSchema, value: unknown, path: ValuePat
 }
 
 /** Such as `steps[2].expect`. */
-export function nameOfPath(path: ValuePath): string {
+export function nameOfPath(path: DocumentPath): string {
   const name = path.map((part) => (typeof part === 'number' ? `[${part}]` : `.${part}`)).join('')
   return name.slice(1) || 'the file'
 }

@@ -8,23 +8,23 @@ import type { ReleaseContent } from '../../harness/real/rollout/installation.ts'
 import type { PodCheck } from '../../harness/real/rollout/pod-checks.ts'
 import type { ClientCommands, HttpRequests } from '../../harness/real/rollout/pod-clients.ts'
 import type { StepPlan, TestStep } from '../../harness/real/rollout/step-plan.ts'
-import { type KubernetesVersion, latestVersion } from '../../lib/api/features.ts'
+import { type SupportedVersion, latestVersion } from '../../lib/api/features.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
 import { parseLabelSelector } from '../../lib/api/meta/selector.ts'
 import { syntaxTrees } from '../../lib/api/meta/yaml-syntax.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { parseDuration } from '../../lib/platform/encoding/duration.ts'
-import { decodeText } from '../../lib/platform/encoding/text-encoding.ts'
+import { decodeTextFile } from '../../lib/platform/encoding/text-encoding.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import { documentOf } from '../config/config-file.ts'
 import { ConfigError } from '../config/config-values.ts'
-import { MistakeAtPath, nameOfPath, requireSchema, type ValuePath } from './schema-check.ts'
+import { MistakeAtPath, nameOfPath, requireSchema, type DocumentPath } from './schema-check.ts'
 import { stepActions, testFileSchema } from './test-file-schema.ts'
 
 export interface TestFile {
   readonly cluster: {
     readonly nodes: number
-    readonly kubernetesVersion: KubernetesVersion
+    readonly kubernetesVersion: SupportedVersion
     readonly images: readonly string[]
     readonly timeoutMs: number
   }
@@ -91,7 +91,7 @@ const endpointLagMsMax = 60_000
 
 /** `path` is absolute. @throws ConfigError that begins with the line of the mistake */
 export function readTestFile(files: Files, path: string): TestFile {
-  const text = decodeText(files.readBytes(path)).replace(/\r\n?/g, '\n')
+  const text = decodeTextFile(files.readBytes(path)).replace(/\r\n?/g, '\n')
   const value = documentOf(text)
   if (value === null) throw new ConfigError('it is empty')
   try {
@@ -113,15 +113,13 @@ class Reader {
   readonly #files: Files
   readonly #directory: string
   readonly #file: Written
-  readonly #kubernetesVersion: KubernetesVersion
+  readonly #kubernetesVersion: SupportedVersion
 
   constructor(files: Files, directory: string, file: Written) {
     this.#files = files
     this.#directory = directory
     this.#file = file
-    this.#kubernetesVersion = trusted<KubernetesVersion>(
-      `${file.cluster?.kubernetesVersion ?? latestVersion}`,
-    )
+    this.#kubernetesVersion = trusted<SupportedVersion>(`${file.cluster?.kubernetesVersion ?? latestVersion}`)
   }
 
   read(): TestFile {
@@ -188,7 +186,7 @@ class Reader {
     return { ...shared, ...commands, image, write, read, files: paths }
   }
 
-  #step(at: ValuePath, { for: lasting, expect, ...actions }: WrittenStep): TestStep {
+  #step(at: DocumentPath, { for: lasting, expect, ...actions }: WrittenStep): TestStep {
     const [action, second] = trusted<readonly Action[]>(Object.keys(actions))
     if (action === undefined) return refuse(at, `needs one of ${Object.keys(stepActions).join(', ')}`)
     if (second !== undefined)
@@ -220,7 +218,7 @@ class Reader {
     }
   }
 
-  #content(at: ValuePath, { chart, values, set, manifests }: WrittenContent): Content {
+  #content(at: DocumentPath, { chart, values, set, manifests }: WrittenContent): Content {
     if (this.#file.install.chart === undefined && (chart ?? values ?? set) !== undefined)
       refuse(at, 'has keys of a Helm release, so install needs a chart')
     if (chart !== undefined && /^\w+:\/\//.test(chart))
@@ -240,7 +238,7 @@ class Reader {
   }
 
   /** Paths are relative to the test file. */
-  #paths(at: ValuePath, written: Paths = []): readonly string[] {
+  #paths(at: DocumentPath, written: Paths = []): readonly string[] {
     return [written].flat().map((given, index) => {
       const path = given.startsWith('/') ? given : `${this.#directory}/${given.replace(/^\.\//, '')}`
       if (!this.#files.exists(path))
@@ -250,7 +248,7 @@ class Reader {
   }
 }
 
-function checkOf(at: ValuePath, check: WrittenCheck | undefined): PodCheck | undefined {
+function checkOf(at: DocumentPath, check: WrittenCheck | undefined): PodCheck | undefined {
   if (typeof check !== 'object') return check
   const { command, container, label } = check
   if (command !== undefined && label === undefined) return { command, container }
@@ -260,7 +258,10 @@ function checkOf(at: ValuePath, check: WrittenCheck | undefined): PodCheck | und
   return { label }
 }
 
-function limitsOf(at: ValuePath, { outage, stepTime, ...counts }: WrittenLimits = {}): Partial<StepLimits> {
+function limitsOf(
+  at: DocumentPath,
+  { outage, stepTime, ...counts }: WrittenLimits = {},
+): Partial<StepLimits> {
   return {
     ...counts,
     ...(outage !== undefined && { outageMs: outage === 'any' ? outage : msOf(outage) }),
@@ -272,16 +273,16 @@ function msOf(time: Time): number {
   return Number(parseDuration(`${time}`))
 }
 
-function positiveMsOf(at: ValuePath, time: Time): number {
+function positiveMsOf(at: DocumentPath, time: Time): number {
   const ms = Math.ceil(msOf(time))
   return ms > 0 && ms <= 3_600_000 ? ms : refuse(at, 'must be more than 0, and at most 1h')
 }
 
-function refuse(at: ValuePath, predicate: string): never {
+function refuse(at: DocumentPath, predicate: string): never {
   throw new MistakeAtPath(at, `${nameOfPath(at)} ${predicate}`)
 }
 
-function blaming<T>(at: ValuePath, work: () => T): T {
+function blaming<T>(at: DocumentPath, work: () => T): T {
   try {
     return work()
   } catch (error) {
@@ -290,7 +291,7 @@ function blaming<T>(at: ValuePath, work: () => T): T {
 }
 
 /** The line of the last key or item of `path` that the text has. */
-function lineOf(text: string, path: ValuePath): number {
+function lineOf(text: string, path: DocumentPath): number {
   const lines = new LineCounter()
   const documents = [...syntaxTrees(text, lines, nestingMax)]
   let node: unknown = documents.map(({ contents }) => contents).find((contents) => isMap(contents))

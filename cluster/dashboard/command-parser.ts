@@ -1,6 +1,12 @@
 /** Validates a command from a viewer or from a link. */
 import { fieldOf } from '../../lib/api/meta/json.ts'
-import { clusterActions, type Command, linkActions, memberActions, processActions } from './protocol.ts'
+import {
+  clusterActions,
+  type DashboardCommand,
+  linkActions,
+  memberActions,
+  processActions,
+} from './protocol.ts'
 
 const targetActions = [...processActions, ...memberActions]
 export const commandUsage =
@@ -8,7 +14,7 @@ export const commandUsage =
   `{action, target, peer} for ${linkActions.join(', ')}; or {action, links} for cut-links`
 
 /** Undefined if `body` is no command. Whether its targets exist is checked when it is executed. */
-export function parseCommand(body: unknown): Command | undefined {
+export function parseCommand(body: unknown): DashboardCommand | undefined {
   const action = fieldOf(body, 'action')
   const target = fieldOf(body, 'target')
   const peer = fieldOf(body, 'peer')

@@ -2,8 +2,8 @@ import t from 'tap'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { Feed } from './feed.ts'
 import type { StreamEvent } from './protocol.ts'
-import { emptyRecording, readEvents, record } from './recording.ts'
-import { frameAt, hello, objectsWith } from './testing/fixtures.ts'
+import { emptyRecording, readStreamEvents, withStreamEvent } from './recording.ts'
+import { testFrameAt, hello, objectsWith } from './testing/fixtures.ts'
 
 function setUp() {
   const world = new SimWorld(1n)
@@ -48,16 +48,17 @@ void t.test('a late viewer receives the same history as the first', async (t) =>
   const { feed, observers } = setUp()
   const first = feed.subscribe()
   observers[0]?.publish({ type: 'objects', put: objectsWith(2), removed: [] })
-  observers[0]?.publish(frameAt(1))
+  observers[0]?.publish(testFrameAt(1))
   observers[0]?.publish({ type: 'objects', put: [], removed: ['web-0'] })
   const late = feed.subscribe()
-  observers[0]?.publish(frameAt(2))
+  observers[0]?.publish(testFrameAt(2))
   await feed.close()
   for (const source of [first, late]) {
     let recording = emptyRecording
-    for await (const events of readEvents(() => source.read())) recording = events.reduce(record, recording)
+    for await (const events of readStreamEvents(() => source.read()))
+      recording = events.reduce(withStreamEvent, recording)
     t.same([...recording.objects.keys()], ['web', 'node-0', 'web-1'])
-    t.same(recording.frames, [frameAt(1), frameAt(2)])
+    t.same(recording.frames, [testFrameAt(1), testFrameAt(2)])
   }
 })
 
@@ -71,10 +72,10 @@ void t.test('a viewer that does not read is disconnected', async (t) => {
 void t.test('the backlog is read as one batch regardless of chunk boundaries', async (t) => {
   const { feed, observers } = setUp()
   feed.subscribe()
-  for (const tick of [1, 2]) observers[0]?.publish(frameAt(tick))
+  for (const tick of [1, 2]) observers[0]?.publish(testFrameAt(tick))
   const chunks = Array.from((await feed.subscribe().read()) ?? [], (byte) => Uint8Array.of(byte))
   const batches: string[] = []
-  for await (const events of readEvents(async () => chunks.shift()))
+  for await (const events of readStreamEvents(async () => chunks.shift()))
     batches.push(events.map(({ type }) => type).join(' '))
   t.same(batches.filter(Boolean), ['hello objects frame frame'])
 })

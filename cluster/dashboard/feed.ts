@@ -6,17 +6,17 @@ import type { Clock, Timer } from '../../lib/platform/clock.ts'
 import type { ByteSource } from '../../lib/platform/network.ts'
 import { PullSource } from '../../lib/platform/async/pull-source.ts'
 import type { Details, ObjectRow, StreamEvent } from './protocol.ts'
-import { emptyRecording, eventsOf, record } from './recording.ts'
+import { emptyRecording, backlogEventsOf, withStreamEvent } from './recording.ts'
 
 /** Watches a cluster until it is closed. */
-export interface Observer {
+export interface DashboardObserver {
   details(object: ObjectRow): Promise<Details>
   /** Never rejects. */
   close(): Promise<void>
 }
 
 /** Starts an observer, which publishes `hello` first. */
-export type Observe = (publish: (event: StreamEvent) => void) => Observer
+export type Observe = (publish: (event: StreamEvent) => void) => DashboardObserver
 
 /** A page that is reloaded within this time keeps its history. */
 const lingerMs = 3_000
@@ -33,7 +33,7 @@ export class Feed {
   readonly #observe: Observe
   readonly #viewers = new Set<Viewer>()
   #recording = emptyRecording
-  #running: { readonly observer: Observer; readonly end: AbortController } | undefined
+  #running: { readonly observer: DashboardObserver; readonly end: AbortController } | undefined
   #linger: Timer | undefined
   #closing: Promise<unknown> = Promise.resolve()
 
@@ -48,7 +48,7 @@ export class Feed {
     if (this.#running === undefined) this.#start()
     const source = new PullSource({ onRead: () => (viewer.unread -= 1), onCancel: () => this.#leave(viewer) })
     const viewer: Viewer = { source, unread: 1 }
-    source.push(encode(eventsOf(this.#recording)))
+    source.push(encode(backlogEventsOf(this.#recording)))
     this.#viewers.add(viewer)
     return source
   }
@@ -83,7 +83,7 @@ export class Feed {
   }
 
   #publish(event: StreamEvent): void {
-    this.#recording = record(this.#recording, event)
+    this.#recording = withStreamEvent(this.#recording, event)
     const line = encode([event])
     for (const viewer of this.#viewers) {
       viewer.unread += 1

@@ -1,10 +1,10 @@
 import t from 'tap'
-import type { Failover } from '../../lib/trace/failovers.ts'
+import type { TracedFailover } from '../../lib/trace/failovers.ts'
 import { lastFailover } from './last-failover.ts'
-import type { Frame } from './protocol.ts'
-import { frameAt } from './testing/fixtures.ts'
+import type { DashboardFrame } from './protocol.ts'
+import { testFrameAt } from './testing/fixtures.ts'
 
-function recorded(subject: string, startMs: number, endMs: number): Failover {
+function recorded(subject: string, startMs: number, endMs: number): TracedFailover {
   const phases = [
     { name: 'detection', startMs, endMs: endMs - 20 },
     { name: 'election', startMs: endMs - 20, endMs },
@@ -12,8 +12,8 @@ function recorded(subject: string, startMs: number, endMs: number): Failover {
   return { subject, from: 'x1', to: 'x2', term: 2, startMs, endMs, firstStepMs: startMs, phases }
 }
 
-const headlineOf = (elections: Partial<Frame['elections']>) =>
-  lastFailover({ ...frameAt(0), elections: { version: '', ...elections } })
+const headlineOf = (elections: Partial<DashboardFrame['elections']>) =>
+  lastFailover({ ...testFrameAt(0), elections: { version: '', ...elections } })
 const last = recorded('store', 1000, 1339)
 const lastTakeover = recorded('kube-scheduler', 1001, 2500)
 const lastMeasured = {

@@ -3,13 +3,13 @@
  * pause of the test traffic, and the recorded elections of the store and of each Lease. The command's figure
  * is preferred, because the user has just read it. Otherwise the figure lasts until the last election.
  */
-import { describePhases, type Failover, takeoverMsOf } from '../../lib/trace/failovers.ts'
-import type { Span } from '../../lib/trace/trace.ts'
-import { duration } from '../../lib/trace/wording.ts'
+import { describePhases, type TracedFailover, takeoverMsOf } from '../../lib/trace/failovers.ts'
+import type { TimeSpan } from '../../lib/trace/trace.ts'
+import { describeDuration } from '../../lib/trace/wording.ts'
 import { failoverCost } from './phrases.ts'
-import type { Frame } from './protocol.ts'
+import type { DashboardFrame } from './protocol.ts'
 
-export interface Headline extends Span {
+export interface Headline extends TimeSpan {
   /** The fault, or the old and the new leader. */
   readonly subject: string
   readonly figure: string
@@ -19,7 +19,7 @@ export interface Headline extends Span {
   readonly hasLostWrites: boolean
 }
 
-export function lastFailover(frame: Frame): Headline | undefined {
+export function lastFailover(frame: DashboardFrame): Headline | undefined {
   const { lastTakeover, lastMeasured } = frame.elections ?? {}
   const observed = withTakeover(ofStore(frame), lastTakeover)
   if (lastMeasured === undefined) return observed
@@ -36,7 +36,7 @@ export function lastFailover(frame: Frame): Headline | undefined {
   }
 }
 
-function ofStore({ failover, elections }: Frame): Headline | undefined {
+function ofStore({ failover, elections }: DashboardFrame): Headline | undefined {
   const last = elections?.last
   if (last && (failover === null || failover.atMs + failover.durationMs < last.startMs))
     return ofElection(last, 'the election')
@@ -46,7 +46,7 @@ function ofStore({ failover, elections }: Frame): Headline | undefined {
     startMs: atMs,
     endMs: atMs + durationMs,
     subject: `${from} → ${to}`,
-    figure: duration(durationMs),
+    figure: describeDuration(durationMs),
     until: "a client's writes resumed",
     cost: failoverCost(failover),
     hasLostWrites: lost > 0,
@@ -54,7 +54,10 @@ function ofStore({ failover, elections }: Frame): Headline | undefined {
 }
 
 /** Extends the store's failover to a Lease's takeover, which ends later when a whole machine is lost. */
-function withTakeover(store: Headline | undefined, takeover: Failover | undefined): Headline | undefined {
+function withTakeover(
+  store: Headline | undefined,
+  takeover: TracedFailover | undefined,
+): Headline | undefined {
   if (takeover === undefined) return store
   const own = ofElection(takeover, `${takeover.to} held the Lease ${takeover.subject}`)
   if (store === undefined || own.startMs > store.endMs) return own
@@ -62,19 +65,19 @@ function withTakeover(store: Headline | undefined, takeover: Failover | undefine
   const startMs = Math.min(store.startMs, own.startMs)
   return {
     ...store,
-    ...{ startMs, endMs: own.endMs, figure: duration(own.endMs - startMs), until: own.until },
+    ...{ startMs, endMs: own.endMs, figure: describeDuration(own.endMs - startMs), until: own.until },
     cost: `the store took ${store.figure}; ${store.cost}`,
   }
 }
 
-function ofElection(failover: Failover, until: string): Headline {
+function ofElection(failover: TracedFailover, until: string): Headline {
   const { startMs, from, to } = failover
   const takeoverMs = takeoverMsOf(failover)
   return {
     startMs,
     endMs: startMs + takeoverMs,
     subject: `${from} → ${to}`,
-    figure: duration(takeoverMs),
+    figure: describeDuration(takeoverMs),
     until,
     cost: describePhases(failover),
     hasLostWrites: false,

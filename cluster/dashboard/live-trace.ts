@@ -3,10 +3,10 @@ import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { TraceEvent } from '../../lib/trace/events.ts'
 import type { Trace } from '../../lib/trace/trace.ts'
 import { shortNameOf } from './phrases.ts'
-import type { Frame } from './protocol.ts'
+import type { DashboardFrame } from './protocol.ts'
 
 /** The test writes become operations. For a member that records nothing, as in etcd, polls become events. */
-export function liveTrace(recorded: Trace, frames: readonly Frame[]): Trace {
+export function liveTrace(recorded: Trace, frames: readonly DashboardFrame[]): Trace {
   const recording = new Set(
     recorded.events.filter(({ type }) => type === 'raft').map(({ process }) => process),
   )

@@ -7,9 +7,9 @@ import type { ContainerStatus } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { ObjectRow } from './protocol.ts'
 
-export type Health = Omit<ObjectRow, 'uid' | 'kind' | 'namespace' | 'name'>
+export type ObjectHealth = Omit<ObjectRow, 'uid' | 'kind' | 'namespace' | 'name'>
 
-export function podHealth(pod: Pod): Health {
+export function podHealth(pod: Pod): ObjectHealth {
   const containers = [...(pod.status.initContainerStatuses ?? []), ...(pod.status.containerStatuses ?? [])]
   const facts = {
     status: podStatusText(pod),
@@ -37,7 +37,7 @@ function failureOf({ name, state, lastState }: ContainerStatus): string | undefi
   return `container ${name}: ${waiting.message ?? waiting.reason}`
 }
 
-export function nodeHealth({ spec, status }: Node): Health {
+export function nodeHealth({ spec, status }: Node): ObjectHealth {
   const ready = findCondition(status.conditions, 'Ready')
   if (ready?.status !== 'True') return { status: 'NotReady', tone: 'bad', why: ready?.message }
   const pressure = status.conditions?.find((one) => one.type.endsWith('Pressure') && one.status === 'True')
@@ -46,7 +46,7 @@ export function nodeHealth({ spec, status }: Node): Health {
   return { status: 'Ready', tone: 'good' }
 }
 
-export function deploymentHealth({ spec, status }: Deployment): Health {
+export function deploymentHealth({ spec, status }: Deployment): ObjectHealth {
   const health = readiness({ ready: status.readyReplicas, wanted: spec.replicas })
   const failure = status.conditions?.find(
     (one) =>
@@ -55,15 +55,15 @@ export function deploymentHealth({ spec, status }: Deployment): Health {
   return failure ? { ...health, tone: 'bad', why: failure.message } : health
 }
 
-export function statefulSetHealth({ spec, status }: StatefulSet): Health {
+export function statefulSetHealth({ spec, status }: StatefulSet): ObjectHealth {
   return readiness({ ready: status.readyReplicas, wanted: spec.replicas })
 }
 
-export function daemonSetHealth({ status }: DaemonSet): Health {
+export function daemonSetHealth({ status }: DaemonSet): ObjectHealth {
   return readiness({ ready: status.numberReady, wanted: status.desiredNumberScheduled })
 }
 
-export function jobHealth({ spec, status }: Job): Health {
+export function jobHealth({ spec, status }: Job): ObjectHealth {
   const failed = findCondition(status.conditions, 'Failed')
   if (failed?.status === 'True') return { status: 'Failed', tone: 'bad', why: failed.message }
   if (isConditionTrue(status.conditions, 'Complete')) return { status: 'Complete', tone: 'plain' }
@@ -71,7 +71,13 @@ export function jobHealth({ spec, status }: Job): Health {
   return { status: `${status.succeeded ?? 0}/${spec.completions ?? 1} done`, tone: 'good' }
 }
 
-function readiness({ ready = 0, wanted = 0 }: { readonly ready?: number; readonly wanted?: number }): Health {
+function readiness({
+  ready = 0,
+  wanted = 0,
+}: {
+  readonly ready?: number
+  readonly wanted?: number
+}): ObjectHealth {
   const status = `${ready}/${wanted} ready`
   if (ready >= wanted) return { status, tone: 'good' }
   return { status, tone: 'warn', why: `waiting for ${wanted - ready} of its pods` }

@@ -11,7 +11,7 @@ import type { Resource } from '../../lib/api/kind.ts'
 import { deepEqual, fieldOf } from '../../lib/api/meta/json.ts'
 import type { Lease, Persisted } from '../../lib/api/persisted.ts'
 import type { Event } from '../../lib/api/types.ts'
-import type { ApiClient, ApiObject, Informer, Informers } from '../../lib/client/index.ts'
+import type { ComponentClient, ApiObject, Informer, Informers } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { parseTime } from '../../lib/platform/clock.ts'
 import { readAllText } from '../../lib/platform/async/read-all.ts'
@@ -19,7 +19,7 @@ import { isDefined } from '../../lib/platform/narrowing.ts'
 import {
   daemonSetHealth,
   deploymentHealth,
-  type Health,
+  type ObjectHealth,
   jobHealth,
   nodeHealth,
   podHealth,
@@ -32,15 +32,15 @@ const logLinesMax = 200
 const logBytesMax = 256 * 1024
 const eventsMax = 20
 
-export class ObjectWatch {
-  readonly #api: ApiClient
+export class DashboardWatch {
+  readonly #api: ComponentClient
   readonly #informers: Informers
   readonly #leases: Informer<Lease>
   /** Rows changed since `takeChanges`, by uid. A deleted object maps to undefined. */
   readonly #changed = new Map<string, ObjectRow | undefined>()
 
   /** The caller starts the informers. */
-  constructor(api: ApiClient, informers: Informers) {
+  constructor(api: ComponentClient, informers: Informers) {
     this.#api = api
     this.#informers = informers
     this.#leases = informers.for(leases, { namespace: 'kube-system' }).orEmpty
@@ -115,7 +115,7 @@ export class ObjectWatch {
 
   #follow<T extends ApiObject>(
     resource: Resource<T>,
-    healthOf: (object: NoInfer<Persisted<T>>) => Health,
+    healthOf: (object: NoInfer<Persisted<T>>) => ObjectHealth,
   ): void {
     const put = (object: Persisted<T>) => {
       const { uid, namespace = '', name } = object.metadata

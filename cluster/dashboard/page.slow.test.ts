@@ -3,15 +3,15 @@
  * cluster.
  */
 import t from 'tap'
-import type { Command } from './protocol.ts'
+import type { DashboardCommand } from './protocol.ts'
 import { openPage } from './testing/browser.ts'
-import { frameAt, objectsWith } from './testing/fixtures.ts'
+import { testFrameAt, objectsWith } from './testing/fixtures.ts'
 import { serveFixtures } from './testing/fake-server.ts'
 
 const timeout = 200_000
 t.setTimeout(timeout)
 const server = await serveFixtures(
-  Array.from({ length: 110 }, (_, tick) => frameAt(tick)),
+  Array.from({ length: 110 }, (_, tick) => testFrameAt(tick)),
   objectsWith(2_000),
 )
 const { page, problems, close } = await openPage()
@@ -19,7 +19,7 @@ t.teardown(() => close().then(() => server.close()))
 await page.goto(server.url)
 await page.locator('#failover', { hasText: '500 ms' }).waitFor()
 
-async function commandsOf(act: () => Promise<void>): Promise<readonly Command[]> {
+async function commandsOf(act: () => Promise<void>): Promise<readonly DashboardCommand[]> {
   await Promise.all([page.waitForResponse('**/command'), act()])
   return server.commands.splice(0)
 }
@@ -49,10 +49,10 @@ void t.test('there is one selection, and the keys act on it', { timeout }, async
 
 void t.test('what cannot be current is marked as old', { timeout }, async (t) => {
   t.match(await page.locator('#log tr.old').allTextContents(), [/^m1.*last seen/])
-  server.publish({ ...frameAt(109), leader: null })
+  server.publish({ ...testFrameAt(109), leader: null })
   t.match(await page.textContent('#nodes:has(.old) .hint'), 'Old state')
   t.equal(await page.locator('.nodes .pod.good:not(.old *)').count(), 0)
-  server.publish(frameAt(109))
+  server.publish(testFrameAt(109))
   await page.locator('#nodes .old').waitFor({ state: 'detached' })
 })
 
@@ -79,7 +79,7 @@ void t.test('2,000 pods need few elements, and a failing one is two clicks away'
 })
 
 void t.test('a violation turns the indicator red', { timeout }, async (t) => {
-  server.publish({ ...frameAt(110), verdict: { checked: 1, undecided: 0, violation: 'a stale read' } })
+  server.publish({ ...testFrameAt(110), verdict: { checked: 1, undecided: 0, violation: 'a stale read' } })
   t.match(await page.textContent('#lamp .bad'), 'Not linearizable')
 })
 
@@ -89,7 +89,7 @@ void t.test('processes are grouped by machine, and the header counts machines', 
     node: `n${number}`,
     processes: [`m${number}`, `a${number}`],
   }))
-  server.publish({ ...frameAt(111), machines, hasLocalMachines: true, toleratesLosingMachines: 0 })
+  server.publish({ ...testFrameAt(111), machines, hasLocalMachines: true, toleratesLosingMachines: 0 })
   t.match(
     await page.locator('#processes dl > div', { hasText: 'machine n2' }).textContent(),
     /m2.*leader.*a2/,

@@ -1,6 +1,14 @@
 /** Status texts shared by the page, `skedia top` and the event history. */
-import { counted, duration, moment, timeOfDay } from '../../lib/trace/wording.ts'
-import type { ApiserverCache, Failover, Fault, Frame, LeaseHolder, Process, Tone } from './protocol.ts'
+import { counted, describeDuration, moment, timeOfDay } from '../../lib/trace/wording.ts'
+import type {
+  ApiserverCache,
+  ObservedFailover,
+  DisplayedFault,
+  DashboardFrame,
+  LeaseHolder,
+  Process,
+  Tone,
+} from './protocol.ts'
 
 export interface Phrase {
   readonly tone: Tone
@@ -21,7 +29,12 @@ export function clockTime(atMs: number): string {
   return isSimulated ? moment(atMs, 1) : timeOfDay(atMs)
 }
 
-export function quorumPhrase({ leader, toleratesLosing, toleratesLosingMachines, problems }: Frame): Phrase {
+export function quorumPhrase({
+  leader,
+  toleratesLosing,
+  toleratesLosingMachines,
+  problems,
+}: DashboardFrame): Phrase {
   if (leader === null) return { tone: 'bad', text: 'No leader: writes are blocked' }
   const error = problems?.find(({ severity }) => severity === 'error')
   if (error) return { tone: 'bad', text: error.message }
@@ -32,7 +45,7 @@ export function quorumPhrase({ leader, toleratesLosing, toleratesLosingMachines,
   return { tone, text: `Leader ${leader} · can lose ${counted(spare, noun)}` }
 }
 
-export function verdictPhrase({ verdict, traffic }: Frame): Phrase {
+export function verdictPhrase({ verdict, traffic }: DashboardFrame): Phrase {
   if (traffic.lost > 0) return { tone: 'bad', text: `${counted(traffic.lost, 'acknowledged write')} lost` }
   if (traffic.duplicated > 0)
     return { tone: 'bad', text: `${counted(traffic.duplicated, 'write')} applied twice` }
@@ -44,7 +57,7 @@ export function verdictPhrase({ verdict, traffic }: Frame): Phrase {
 }
 
 /** `3 writes delayed · 0 lost`. */
-export function failoverCost({ delayed, lost }: Pick<Failover, 'delayed' | 'lost'>): string {
+export function failoverCost({ delayed, lost }: Pick<ObservedFailover, 'delayed' | 'lost'>): string {
   return `${counted(delayed, 'write')} delayed · ${lost} lost`
 }
 
@@ -57,7 +70,7 @@ export function processPhrase({ name, state }: Process, caches: readonly Apiserv
   const tone = state === 'ready' ? 'good' : 'warn'
   if (cache === undefined || cache.revision === null) return { tone, text }
   if (cache.staleMs > 0)
-    return { tone: 'warn', text: `${text} · cache up to ${duration(cache.staleMs)} stale` }
+    return { tone: 'warn', text: `${text} · cache up to ${describeDuration(cache.staleMs)} stale` }
   return { tone, text: `${text} · cache current at revision ${cache.revision}` }
 }
 
@@ -84,18 +97,18 @@ const faultWords = {
 }
 
 /** A short text that is unique among the faults of a frame. */
-export function faultLabel(fault: Fault): string {
+export function faultLabel(fault: DisplayedFault): string {
   return fault.kind === 'link-cut'
     ? `${fault.target}–${fault.peer} cut`
     : `${fault.target} ${faultWords[fault.kind]}`
 }
 
 /** The faults of a frame, without the kills that are part of a loss of power. */
-export function separateFaults({ faults }: Frame): readonly Fault[] {
+export function separateFaults({ faults }: DashboardFrame): readonly DisplayedFault[] {
   const unpowered = faults.filter((fault) => fault.kind === 'no-power').flatMap((fault) => fault.processes)
   return faults.filter(({ kind, target }) => kind !== 'killed' || !unpowered.includes(target))
 }
 
-export function hasFault(frame: Frame, kind: Fault['kind'], target: string): boolean {
+export function hasFault(frame: DashboardFrame, kind: DisplayedFault['kind'], target: string): boolean {
   return frame.faults.some((fault) => fault.kind === kind && fault.target === target)
 }

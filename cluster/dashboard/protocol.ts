@@ -3,14 +3,14 @@
  * one `StreamEvent` per line. Every `atMs` is Unix time on the supervisor's clock. See
  * docs/guides/dashboard.md.
  */
-import type { Measurement, Origin } from '../../lib/trace/events.ts'
-import type { Failover as RecordedFailover } from '../../lib/trace/failovers.ts'
+import type { MeasurementEvent, EventOrigin } from '../../lib/trace/events.ts'
+import type { TracedFailover as RecordedFailover } from '../../lib/trace/failovers.ts'
 import type { Tone } from '../../lib/trace/wording.ts'
 
-export type StreamEvent = Hello | Frame | StoryLine | ObjectChanges
+export type StreamEvent = StreamHello | DashboardFrame | StoryLine | ObjectChanges
 
 /** The first line of every stream. */
-export interface Hello {
+export interface StreamHello {
   readonly type: 'hello'
   readonly v: 1
   readonly cluster: string
@@ -23,7 +23,7 @@ export interface Hello {
 }
 
 /** The whole control plane at one moment. */
-export interface Frame {
+export interface DashboardFrame {
   readonly type: 'frame'
   readonly atMs: number
   /** The member that a majority follows; null without a quorum. */
@@ -49,7 +49,7 @@ export interface Frame {
         readonly processes?: readonly string[]
       }[]
     | undefined
-  readonly members: readonly Member[]
+  readonly members: readonly DisplayedMember[]
   /** Raft messages sent since the previous frame. */
   readonly messages: readonly Messages[]
   /** Every process that is not a member. */
@@ -58,9 +58,9 @@ export interface Frame {
   readonly leases: readonly LeaseHolder[]
   /** True until the first lists of nodes and pods have both arrived. */
   readonly isLoadingObjects?: boolean
-  readonly faults: readonly Fault[]
+  readonly faults: readonly DisplayedFault[]
   readonly traffic: TrafficReport
-  readonly failover: Failover | null
+  readonly failover: ObservedFailover | null
   /** What the processes have recorded, also while there was no viewer. */
   readonly elections?: {
     /** Changes with the response to `GET /trace`. */
@@ -70,12 +70,12 @@ export interface Frame {
     /** The last takeover of the scheduler's or the controller-manager's Lease. */
     readonly lastTakeover?: RecordedFailover | undefined
     /** The last failover that a command has measured. */
-    readonly lastMeasured?: (Measurement & Origin) | undefined
+    readonly lastMeasured?: (MeasurementEvent & EventOrigin) | undefined
   }
-  readonly verdict: Verdict
+  readonly verdict: LiveVerdict
 }
 
-export interface Member {
+export interface DisplayedMember {
   readonly name: string
   readonly pid: number | null
   /**
@@ -134,7 +134,7 @@ export interface LeaseHolder {
 }
 
 /** An injected fault that is still active. */
-export type Fault =
+export type DisplayedFault =
   | {
       readonly kind: 'killed' | 'paused' | 'isolated' | 'slow-disk' | 'slow-links' | 'wrong-clock'
       readonly target: string
@@ -152,10 +152,10 @@ export interface TrafficReport {
   /** How long writes have been in flight without any acknowledgement. */
   readonly stalledMs: number
   /** Writes completed since the previous frame. */
-  readonly writes: readonly Write[]
+  readonly writes: readonly WriteSample[]
 }
 
-export interface Write {
+export interface WriteSample {
   /** When it was sent. */
   readonly atMs: number
   readonly latencyMs: number
@@ -163,7 +163,7 @@ export interface Write {
 }
 
 /** A leader change as observed by a writing client. */
-export interface Failover {
+export interface ObservedFailover {
   readonly atMs: number
   readonly from: string
   readonly to: string
@@ -172,7 +172,7 @@ export interface Failover {
   readonly lost: number
 }
 
-export interface Verdict {
+export interface LiveVerdict {
   /** The number of operations verified as linearizable. */
   readonly checked: number
   /** The number of operations for which the checker ran out of budget. */
@@ -237,7 +237,7 @@ export const clusterActions = ['heal-all', 'traffic-on', 'traffic-off'] as const
 export type TargetAction = (typeof processActions)[number] | (typeof memberActions)[number]
 
 /** The body of `POST /command`. */
-export type Command = FaultCommand | { readonly action: 'traffic-on' | 'traffic-off' }
+export type DashboardCommand = FaultCommand | { readonly action: 'traffic-on' | 'traffic-off' }
 
 export type FaultCommand =
   | { readonly action: TargetAction; readonly target: string }

@@ -1,23 +1,28 @@
 /** A viewer's state: the event stream reduced to one immutable value. Used in Node and in the browser. */
-import type { Frame, Hello, ObjectRow, StoryLine, StreamEvent } from './protocol.ts'
+import type { DashboardFrame, StreamHello, ObjectRow, StoryLine, StreamEvent } from './protocol.ts'
 
-export interface Recording {
-  readonly hello: Hello | undefined
+export interface DashboardRecording {
+  readonly hello: StreamHello | undefined
   /** Oldest first, like `story`. */
-  readonly frames: readonly Frame[]
+  readonly frames: readonly DashboardFrame[]
   readonly story: readonly StoryLine[]
   /** The current objects by UID. The map is replaced when an object changes. */
   readonly objects: ReadonlyMap<string, ObjectRow>
 }
 
-export const emptyRecording: Recording = { hello: undefined, frames: [], story: [], objects: new Map() }
+export const emptyRecording: DashboardRecording = {
+  hello: undefined,
+  frames: [],
+  story: [],
+  objects: new Map(),
+}
 
 /** Five minutes of frames. When a limit is exceeded, the oldest entry is dropped. */
 const framesMax = 1200
 const storyLinesMax = 200
 
 /** The recording after one more event. */
-export function record(recording: Recording, event: StreamEvent): Recording {
+export function withStreamEvent(recording: DashboardRecording, event: StreamEvent): DashboardRecording {
   switch (event.type) {
     case 'hello':
       return { ...emptyRecording, hello: event }
@@ -35,7 +40,12 @@ export function record(recording: Recording, event: StreamEvent): Recording {
 }
 
 /** The events that rebuild this recording for a late viewer. */
-export function eventsOf({ hello, frames, story, objects }: Recording): readonly StreamEvent[] {
+export function backlogEventsOf({
+  hello,
+  frames,
+  story,
+  objects,
+}: DashboardRecording): readonly StreamEvent[] {
   if (hello === undefined) return []
   const past: readonly StreamEvent[] = [
     { type: 'objects', put: [...objects.values()], removed: [] },
@@ -48,7 +58,7 @@ export function eventsOf({ hello, frames, story, objects }: Recording): readonly
 /**
  * Reads a stream in batches. The first batch contains the whole backlog, so history is never shown as live.
  */
-export async function* readEvents(
+export async function* readStreamEvents(
   read: () => Promise<Uint8Array | undefined>,
 ): AsyncGenerator<readonly StreamEvent[]> {
   const decoder = new TextDecoder()

@@ -14,14 +14,14 @@ import type { Trace } from '../../lib/trace/trace.ts'
 import { commandUsage, parseCommand } from './command-parser.ts'
 import { Feed, type Observe } from './feed.ts'
 import { pageFiles } from './page-files.ts'
-import type { Command } from './protocol.ts'
+import type { DashboardCommand } from './protocol.ts'
 
 /** The cluster that is shown. */
-export interface Subject {
+export interface DashboardSource {
   readonly observe: Observe
   trace(): Trace
   /** @throws if the command fails; the error propagates from the request handler */
-  executeCommand(command: Command): Promise<void>
+  executeCommand(command: DashboardCommand): Promise<void>
   /** The tail of a process's log. @throws if there is no such process */
   logOf(process: string): string
 }
@@ -43,7 +43,7 @@ const policy =
 /** `pageDir` holds the built page. */
 export function createDashboard(
   platform: Pick<Platform, 'clock' | 'files'>,
-  subject: Subject,
+  subject: DashboardSource,
   pageDir: string,
 ): Dashboard {
   const feed = new Feed(platform.clock, subject.observe)

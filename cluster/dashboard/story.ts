@@ -1,11 +1,14 @@
 /** Describes the changes between two frames as sentences, with causes before their effects. */
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import { counted, listed, duration } from '../../lib/trace/wording.ts'
+import { counted, listed, describeDuration } from '../../lib/trace/wording.ts'
 import { failoverCost, faultLabel, type Phrase, separateFaults, verdictPhrase } from './phrases.ts'
-import type { Fault, Frame, StoryLine } from './protocol.ts'
+import type { DisplayedFault, DashboardFrame, StoryLine } from './protocol.ts'
 
 /** `before` is undefined for the first frame. */
-export function describeChanges(before: Frame | undefined, now: Frame): readonly StoryLine[] {
+export function describeFrameChanges(
+  before: DashboardFrame | undefined,
+  now: DashboardFrame,
+): readonly StoryLine[] {
   const phrases =
     before === undefined
       ? opening(now)
@@ -13,7 +16,7 @@ export function describeChanges(before: Frame | undefined, now: Frame): readonly
   return phrases.map((phrase) => ({ type: 'story', atMs: now.atMs, ...phrase }))
 }
 
-function opening(now: Frame): readonly Phrase[] {
+function opening(now: DashboardFrame): readonly Phrase[] {
   const leader =
     now.leader === null ? 'there is no leader' : `${now.leader} is the leader in term ${leaderTerm(now)}`
   // The observer does not know when the faults of its first frame began.
@@ -26,12 +29,12 @@ function opening(now: Frame): readonly Phrase[] {
 }
 
 /** The leader's term, or undefined if there is no leader. */
-export function leaderTerm(frame: Pick<Frame, 'members' | 'leader'>): number | undefined {
+export function leaderTerm(frame: Pick<DashboardFrame, 'members' | 'leader'>): number | undefined {
   return frame.members.find((member) => member.name === frame.leader)?.term ?? undefined
 }
 
-function faults(before: Frame, now: Frame): readonly Phrase[] {
-  const onlyIn = (one: Frame, other: Frame) =>
+function faults(before: DashboardFrame, now: DashboardFrame): readonly Phrase[] {
+  const onlyIn = (one: DashboardFrame, other: DashboardFrame) =>
     separateFaults(one).filter((fault) => !other.faults.map(faultLabel).includes(faultLabel(fault)))
   const injected = onlyIn(now, before)
   // A fault that was superseded by another on the same target was not healed.
@@ -42,7 +45,7 @@ function faults(before: Frame, now: Frame): readonly Phrase[] {
 }
 
 /** The links of a partition share one sentence. */
-function faultPhrases(changed: readonly Fault[], tone: 'bad' | 'good'): readonly Phrase[] {
+function faultPhrases(changed: readonly DisplayedFault[], tone: 'bad' | 'good'): readonly Phrase[] {
   const links = changed
     .filter((fault) => fault.kind === 'link-cut')
     .map((fault) => `${fault.target}–${fault.peer}`)
@@ -54,7 +57,7 @@ function faultPhrases(changed: readonly Fault[], tone: 'bad' | 'good'): readonly
   return texts.map((text) => ({ tone, text }))
 }
 
-function sentencesOf(fault: Fault): readonly [injected: string, healed: string] {
+function sentencesOf(fault: DisplayedFault): readonly [injected: string, healed: string] {
   const { target } = fault
   switch (fault.kind) {
     case 'killed':
@@ -81,7 +84,7 @@ function sentencesOf(fault: Fault): readonly [injected: string, healed: string] 
   }
 }
 
-function restarts(before: Frame, now: Frame): readonly Phrase[] {
+function restarts(before: DashboardFrame, now: DashboardFrame): readonly Phrase[] {
   const pids = new Map([...before.members, ...before.processes].map(({ name, pid }) => [name, pid]))
   const killed = new Set(
     [...before.faults, ...now.faults].filter(({ kind }) => kind === 'killed').map(({ target }) => target),
@@ -91,7 +94,7 @@ function restarts(before: Frame, now: Frame): readonly Phrase[] {
     .map(({ name }) => ({ tone: 'warn', text: `${name} exited and is being restarted.` }))
 }
 
-function leadership(before: Frame, now: Frame): readonly Phrase[] {
+function leadership(before: DashboardFrame, now: DashboardFrame): readonly Phrase[] {
   if (now.leader === null) {
     const all = now.members.length
     const responding = now.members.filter(({ term }) => term !== null).length
@@ -106,7 +109,7 @@ function leadership(before: Frame, now: Frame): readonly Phrase[] {
   return [{ tone, text: `${now.leader} is still the leader, and the store can lose ${spare}.` }]
 }
 
-function leases(before: Frame, now: Frame): readonly Phrase[] {
+function leases(before: DashboardFrame, now: DashboardFrame): readonly Phrase[] {
   return now.leases
     .map(({ name, holder }): Phrase | undefined => {
       const earlier = before.leases.find((lease) => lease.name === name)
@@ -116,11 +119,11 @@ function leases(before: Frame, now: Frame): readonly Phrase[] {
     .filter(isDefined)
 }
 
-function measurements(before: Frame, now: Frame): readonly Phrase[] {
+function measurements(before: DashboardFrame, now: DashboardFrame): readonly Phrase[] {
   const phrases: Phrase[] = []
   const { failover } = now
   if (failover !== null && failover.atMs !== before.failover?.atMs) {
-    const text = `Writes resumed after ${duration(failover.durationMs)}: ${failoverCost(failover)}.`
+    const text = `Writes resumed after ${describeDuration(failover.durationMs)}: ${failoverCost(failover)}.`
     phrases.push({ tone: failover.lost === 0 ? 'good' : 'bad', text })
   }
   const verdict = verdictPhrase(now)

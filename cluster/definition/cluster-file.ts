@@ -2,7 +2,7 @@
  * `cluster.json`: the definition of a cluster. A member is identified by the token and its name, so ports can
  * change between starts.
  */
-import { isKubernetesVersion, type KubernetesVersion, type Switches } from '../../lib/api/features.ts'
+import { isKubernetesVersion, type SupportedVersion, type Switches } from '../../lib/api/features.ts'
 import type { ProcessKind } from '../../lib/faults/active/fault-target.ts'
 import { defined, messageOf } from '../../lib/platform/assert.ts'
 import type { Files } from '../../lib/platform/files.ts'
@@ -141,7 +141,7 @@ export interface TokenRecord {
   readonly isRevoked?: true
 }
 
-export interface Registry {
+export interface MachineRegistry {
   /** Increases with every change. */
   readonly version: number
   readonly lastNumber: number
@@ -173,7 +173,7 @@ export type ExtraArgs = Readonly<Partial<Record<ProcessKind, readonly ExtraArg[]
 
 /** The settings from the flags and the configuration file of `skedia up` that persist across restarts. */
 export interface ClusterSettings {
-  readonly kubernetesVersion: KubernetesVersion
+  readonly kubernetesVersion: SupportedVersion
   /** The user chose the version, so the components behave exactly like that release. */
   readonly isVersionNamed?: boolean | undefined
   readonly featureGates?: Switches | undefined
@@ -228,7 +228,7 @@ interface DependentFields {
   readonly backups: BackupSchedule | undefined
   readonly network: ClusterNetwork
   readonly machine: MachineRecord
-  readonly registry: Registry
+  readonly registry: MachineRegistry
   /** The cluster has removed this machine, which starts nothing until it has joined again. */
   readonly isRemoved: boolean | undefined
 }
@@ -298,7 +298,7 @@ function required<T>(value: T | undefined, field: string): T {
   return value
 }
 
-export function settingsOf(from: ClusterSettings): ClusterSettings {
+export function clusterSettingsOf(from: ClusterSettings): ClusterSettings {
   const { kubernetesVersion, isVersionNamed, featureGates, dnsUpstreams, schedulerConfig } = from
   const { nodeSettings, tlsSans, heartbeatIntervalMs, electionTimeoutMs, publishAddress, hostAliases } = from
   const { extraArgs, ranges, nodeIdentities, configKeys, hasOwnNodeState } = from
@@ -446,13 +446,13 @@ export function isWorker(cluster: Pick<ClusterDraft, 'machine'>): boolean {
 }
 
 /** 3 for `m3`. */
-export function numberOf(name: string): number {
+export function processNumberOf(name: string): number {
   return Number(name.slice(1))
 }
 
 /** Numbers can have gaps after a removal. Each node has one proxy, so `proxy` gives the nodes' numbers. */
 export function numbersOfKind(cluster: ClusterFile, kind: ProcessKind): readonly number[] {
-  return processesOfKind(cluster, kind).map(({ name }) => numberOf(name))
+  return processesOfKind(cluster, kind).map(({ name }) => processNumberOf(name))
 }
 
 /** Returns a port that the plan always assigns to this process. */

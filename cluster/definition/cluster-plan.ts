@@ -4,7 +4,7 @@
  * From the base port `B` (default 6443): the API endpoint on B, apiservers from B+1, joins on B+10, store
  * clients from B+11, the metrics relay on B+20, peers from B+21, and health endpoints from B+30.
  */
-import { type KubernetesVersion, latestVersion } from '../../lib/api/features.ts'
+import { type SupportedVersion, latestVersion } from '../../lib/api/features.ts'
 import type { PortRange } from '../../lib/platform/network.ts'
 import { defaultServiceCidr, nodeCidrOf, podCidrOf, subnetOf } from './address-ranges.ts'
 import {
@@ -19,7 +19,7 @@ import {
   portOf,
   type ProcessKind,
   type ProcessSpec,
-  settingsOf,
+  clusterSettingsOf,
   toClusterFile,
 } from './cluster-file.ts'
 
@@ -41,7 +41,7 @@ const loopback = '127.0.0.1'
 export interface PlanOptions
   extends Omit<ClusterDraft, 'version' | 'serviceCidr' | 'network' | 'processes' | 'kubernetesVersion'> {
   /** Default: the latest. */
-  readonly kubernetesVersion?: KubernetesVersion | undefined
+  readonly kubernetesVersion?: SupportedVersion | undefined
   /** Selects the address ranges. Undefined with the fake runtime. */
   readonly networkIndex: number | undefined
   /** Pods, nodes and Services have IPv6 addresses too. */
@@ -73,7 +73,7 @@ export function planCluster(options: PlanOptions): ClusterFile {
     serviceCidr: serviceCidrOf(options),
     runtime: options.runtime,
     network,
-    ...settingsOf({ ...options, kubernetesVersion: options.kubernetesVersion ?? latestVersion }),
+    ...clusterSettingsOf({ ...options, kubernetesVersion: options.kubernetesVersion ?? latestVersion }),
     etcd: options.etcd,
     membership: options.membership,
     backups: options.backups,

@@ -10,8 +10,8 @@ import { CliError } from '../../lib/component/cli-error.ts'
 import {
   type ClusterFile,
   type MachineRecord,
-  numberOf,
-  type Registry,
+  processNumberOf,
+  type MachineRegistry,
   storeTokenOf,
 } from './cluster-file.ts'
 import type { RotationGoal, RotationProgress } from './rotation-goal.ts'
@@ -32,10 +32,13 @@ export function controlPlaneOf({ registry }: ClusterFile): readonly MachineRecor
 
 /** The machine that runs a process or node, which has the machine's number. */
 export function machineOf({ registry }: ClusterFile, name: string): MachineRecord | undefined {
-  return registry?.machines.find(({ number }) => number === numberOf(name))
+  return registry?.machines.find(({ number }) => number === processNumberOf(name))
 }
 
-export function newerRegistry(one: Registry | undefined, other: Registry | undefined): Registry | undefined {
+export function newerRegistry(
+  one: MachineRegistry | undefined,
+  other: MachineRegistry | undefined,
+): MachineRegistry | undefined {
   return (other?.version ?? 0) > (one?.version ?? 0) ? other : one
 }
 
@@ -44,7 +47,10 @@ export function newerRegistry(one: Registry | undefined, other: Registry | undef
  * version comes from the clock, so that of two rebuilds the later one wins. Join tokens end with the old
  * store.
  */
-export function registryAfterReset({ registry, machine }: ClusterFile, wallMs: number): Registry | undefined {
+export function registryAfterReset(
+  { registry, machine }: ClusterFile,
+  wallMs: number,
+): MachineRegistry | undefined {
   if (registry === undefined) return undefined
   return {
     version: Math.max(registry.version + versionJump, Math.floor(wallMs)),
@@ -69,9 +75,12 @@ export function registryAfterReset({ registry, machine }: ClusterFile, wallMs: n
  * Returns the registry with the backup's revoked groups added. A restore brings back the old CAs, which would
  * otherwise make the certificates of removed machines valid again.
  */
-export function withRevocationsOf({ registry }: ClusterFile, saved: ClusterFile): Registry | undefined {
+export function withRevocationsOf(
+  { registry }: ClusterFile,
+  saved: ClusterFile,
+): MachineRegistry | undefined {
   if (registry === undefined) return undefined
-  const current = registry.machines.map(groupOf)
+  const current = registry.machines.map(machineGroupOf)
   const all = new Set([...(registry.revokedGroups ?? []), ...(saved.registry?.revokedGroups ?? [])])
   return { ...registry, revokedGroups: [...all].filter((group) => !current.includes(group)) }
 }
@@ -79,7 +88,7 @@ export function withRevocationsOf({ registry }: ClusterFile, saved: ClusterFile)
 /**
  * A group in every client certificate of a machine, by which the apiservers refuse them after its removal.
  */
-export function groupOf({ secretDigest, sinceVersion }: MachineRecord): string {
+export function machineGroupOf({ secretDigest, sinceVersion }: MachineRecord): string {
   return `skedia:machine:${secretDigest.slice(0, 8)}-${sinceVersion}`
 }
 
@@ -100,10 +109,10 @@ export function hasSecret(
  * A machine's new secret is accepted one stage before the machine begins to use it.
  */
 export function withRotation(
-  registry: Registry,
+  registry: MachineRegistry,
   { from, to: rotation }: Readonly<Record<'from' | 'to', RotationGoal | undefined>>,
   progress: Readonly<Record<number, RotationProgress | undefined>>,
-): Registry {
+): MachineRegistry {
   if (registry.rotation?.id !== from?.id || registry.rotation?.stage !== from?.stage) return registry
   const machines = registry.machines.map((one) => {
     const { number, secretDigest, acceptedDigests = [secretDigest] } = one
@@ -118,7 +127,7 @@ export function withRotation(
 }
 
 /** Records that a machine is running at this address. Returns `registry` itself if nothing changes. */
-export function withContact(registry: Registry, machine: MachineRecord): Registry {
+export function withRunningMachine(registry: MachineRegistry, machine: MachineRecord): MachineRegistry {
   const { number, address } = machine
   const known = registry.machines.find((one) => isSameMachine(one, machine))
   const isTaken = registry.machines.some((one) => one.address === address && one !== known)
@@ -132,14 +141,14 @@ export function withContact(registry: Registry, machine: MachineRecord): Registr
   }
 }
 
-export function withoutMachine(registry: Registry, machine: MachineRecord): Registry {
+export function withoutMachine(registry: MachineRegistry, machine: MachineRecord): MachineRegistry {
   if (!registry.machines.some((one) => isSameMachine(one, machine))) return registry
   return {
     ...registry,
     version: registry.version + 1,
     machines: registry.machines.filter((one) => !isSameMachine(one, machine)),
     joining: registry.joining?.filter((one) => one !== machine.number),
-    revokedGroups: [...(registry.revokedGroups ?? []), groupOf(machine)],
+    revokedGroups: [...(registry.revokedGroups ?? []), machineGroupOf(machine)],
   }
 }
 
@@ -166,10 +175,10 @@ export function removedError(cluster: ClusterFile): CliError {
  * @throws CliError E_JOIN
  */
 export function withMachine(
-  registry: Registry,
+  registry: MachineRegistry,
   joining: Pick<MachineRecord, 'role' | 'address' | 'secretDigest' | 'nodeName'>,
   formerNumber?: unknown,
-): Registry {
+): MachineRegistry {
   const { role, address, secretDigest, nodeName } = joining
   const known =
     registry.machines.find((one) => one.address === address) ??
@@ -230,7 +239,7 @@ export function storeKeyOf(
   cluster: ClusterFile,
   subject: 'machines' | 'operation',
 ): Uint8Array {
-  return Buffer.from(`/skedia/${subject}/${digestOf(crypto, storeTokenOf(cluster)).slice(0, 16)}`)
+  return Buffer.from(`/skedia/${subject}/${hexDigestOf(crypto, storeTokenOf(cluster)).slice(0, 16)}`)
 }
 
 /** Reads the registry and applies `change` with compare-and-swap. @throws StoreError */
@@ -241,12 +250,17 @@ export async function updateRegistry(
   {
     change,
     timeoutMs = defaultTimeoutMs,
-  }: { readonly change: (registry: Registry) => Registry; readonly timeoutMs?: number | undefined },
-): Promise<Registry> {
+  }: {
+    readonly change: (registry: MachineRegistry) => MachineRegistry
+    readonly timeoutMs?: number | undefined
+  },
+): Promise<MachineRegistry> {
   const key = storeKeyOf(crypto, cluster, 'machines')
   for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
     const [stored] = (await store.range({ key }, { timeoutMs })).kvs
-    const current: Registry = stored ? JSON.parse(Buffer.from(stored.value).toString()) : cluster.registry
+    const current: MachineRegistry = stored
+      ? JSON.parse(Buffer.from(stored.value).toString())
+      : cluster.registry
     const next = change(current)
     if (next === current) return current
     const { succeeded } = await store.txn(
@@ -262,6 +276,6 @@ export async function updateRegistry(
   throw new Error('too many machines are joining at once; try again')
 }
 
-export function digestOf(crypto: Crypto, text: string): string {
+export function hexDigestOf(crypto: Crypto, text: string): string {
   return toHex(crypto.digest(text))
 }

@@ -9,7 +9,7 @@ import type { ClusterDraft, ClusterSettings, NodeIdentity } from './cluster-file
 type Named = Pick<ClusterDraft, 'nodeIdentities' | 'machine' | 'registry'>
 
 /** The name of the Node with this id, on any machine. */
-export function nodeNameOf({ nodeIdentities, machine, registry }: Named, id: string): string {
+export function nodeNameOfId({ nodeIdentities, machine, registry }: Named, id: string): string {
   if (machine === undefined) return nodeIdentities?.[id]?.name ?? id
   return [machine, ...(registry?.machines ?? [])].find(({ number }) => `n${number}` === id)?.nodeName ?? id
 }
@@ -20,7 +20,7 @@ export function nodeIdOf(cluster: Named, name: string): string {
     ...Object.keys(cluster.nodeIdentities ?? {}),
     ...(cluster.registry?.machines ?? []).map(({ number }) => `n${number}`),
   ]
-  return ids.find((id) => nodeNameOf(cluster, id) === name) ?? name
+  return ids.find((id) => nodeNameOfId(cluster, id) === name) ?? name
 }
 
 export function nodeNameProblem(name: string): string | undefined {
@@ -38,10 +38,10 @@ export function assignIdentities(
 ): NonNullable<ClusterSettings['nodeIdentities']> {
   const assigned = entries.map((entry, at) => [`n${existing?.machine?.number ?? at + 1}`, entry] as const)
   for (const [id, { name = id }] of assigned) {
-    if (!existing?.processes.some(({ node }) => node === id) || nodeNameOf(existing, id) === name) continue
+    if (!existing?.processes.some(({ node }) => node === id) || nodeNameOfId(existing, id) === name) continue
     throw new CliError({
       code: 'E_USAGE',
-      message: `cannot rename the node ${nodeNameOf(existing, id)} to ${name}`,
+      message: `cannot rename the node ${nodeNameOfId(existing, id)} to ${name}`,
       found:
         'its pods and volumes refer to its name; keep the names and the order of existing nodes in the file',
       fixes: [{ command: 'skedia down --purge', why: 'or delete the cluster, and create it again' }],
@@ -76,6 +76,6 @@ export function pendingNodeCommands(
     }
     return Object.entries(changes)
       .filter(([, args]) => args.length > 0)
-      .map(([verb, args]) => `kubectl ${verb} node ${nodeNameOf(after, id)} --overwrite ${args.join(' ')}`)
+      .map(([verb, args]) => `kubectl ${verb} node ${nodeNameOfId(after, id)} --overwrite ${args.join(' ')}`)
   })
 }

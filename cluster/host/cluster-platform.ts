@@ -8,7 +8,7 @@ import {
   publicKeyIn,
 } from '../../lib/platform/node/certificate-check.ts'
 import type * as issuer from '../../lib/platform/node/certificates.ts'
-import { type Space, spaceAt } from '../../lib/platform/node/free-space.ts'
+import { type FreeSpace, spaceAt } from '../../lib/platform/node/free-space.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { createTokenKey, type TokenKey } from '../../lib/platform/node/token-key.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
@@ -26,7 +26,7 @@ export interface ClusterPlatform extends Platform {
   /** The backend of the member whose data is in `directory`. */
   backendAt(directory: string): 'level' | BackendHost
   /** Undefined if the path cannot be examined. */
-  readonly spaceAt: (path: string) => Space | undefined
+  readonly spaceAt: (path: string) => FreeSpace | undefined
 }
 
 /** The X.509 library is slow to load, and most starts issue no certificate. */

@@ -6,7 +6,7 @@ import { CliError } from '../../lib/component/cli-error.ts'
 import { findCniPlugin, hasProgram } from '../../lib/platform/host/programs.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { isInUserNamespace } from '../../lib/platform/host/user-namespace.ts'
-import { type Command, runTool, tryTool } from './network-tools.ts'
+import { type ToolCommand, runTool, tryTool } from './network-tools.ts'
 import type { Shell } from './shell.ts'
 import { type NamespacePlatform, runInUserNamespace } from './user-namespace.ts'
 
@@ -89,7 +89,7 @@ export async function tryContainers(
   ]
   const script = steps.map((step, index) => `echo ${index}\n{\n${step.script}\n} >/dev/null`).join('\n')
   // Ctrl-C must not make the trial fail, or the cluster would keep simulated pods.
-  const command: Command = ['unshare', '--net', '--mount', 'sh', '-ec', `trap '' INT HUP TERM\n${script}`]
+  const command: ToolCommand = ['unshare', '--net', '--mount', 'sh', '-ec', `trap '' INT HUP TERM\n${script}`]
   try {
     const { code, stdout, stderr } = await (isRoot
       ? runTool(platform, command, { allowFailure: true })

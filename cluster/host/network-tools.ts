@@ -5,7 +5,7 @@ import { ProcessError, type ProcessResult } from '../../lib/platform/processes.t
 import { CliError } from '../../lib/component/cli-error.ts'
 
 export type NetworkPlatform = Pick<Platform, 'files' | 'processes'>
-export type Command = readonly [string, ...string[]]
+export type ToolCommand = readonly [string, ...string[]]
 
 /** Long enough for firewall-cmd, a Python program that waits for a Python daemon. */
 const timeoutMs = 60_000
@@ -13,7 +13,7 @@ const timeoutMs = 60_000
 /** @throws CliError E_NETWORK_SETUP */
 export async function runTool(
   { processes }: NetworkPlatform,
-  [command, ...args]: Command,
+  [command, ...args]: ToolCommand,
   options: { readonly input?: string; readonly allowFailure?: boolean } = {},
 ): Promise<ProcessResult> {
   try {
@@ -27,7 +27,7 @@ export async function runTool(
 /** Returns the program's output, or undefined if it is not installed or fails. */
 export async function tryTool(
   { processes }: NetworkPlatform,
-  [command, ...args]: Command,
+  [command, ...args]: ToolCommand,
 ): Promise<string | undefined> {
   try {
     return (await processes.run({ command, args, timeoutMs })).stdout
@@ -40,7 +40,7 @@ export async function tryTool(
 /** Runs all `lines` in one `ip` process. @throws CliError for any error that `ignored` does not match */
 export async function runIpBatch(
   platform: NetworkPlatform,
-  ip: Command,
+  ip: ToolCommand,
   lines: readonly string[],
   ignored: RegExp,
 ): Promise<void> {

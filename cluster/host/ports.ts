@@ -14,13 +14,13 @@ export const defaultBasePort = 6443
 const blocksMax = 64
 const probeTimeoutMs = 250
 
-export interface NamedPort {
+export interface LabelledPort {
   readonly name: string
   readonly port: number
 }
 
 /** A busy port and its owner, if known. */
-export interface PortHolder extends NamedPort {
+export interface PortHolder extends LabelledPort {
   readonly holder: string
 }
 
@@ -32,8 +32,8 @@ export interface PortPlatform {
 /** Returns the ports that are in use on loopback. */
 export async function busyPorts(
   platform: PortPlatform,
-  ports: readonly NamedPort[],
-): Promise<readonly NamedPort[]> {
+  ports: readonly LabelledPort[],
+): Promise<readonly LabelledPort[]> {
   const checked = await Promise.all(
     ports.map(async (named) => ((await isFree(platform.network, named.port)) ? undefined : named)),
   )
@@ -81,7 +81,7 @@ export async function chooseBasePort(
     /** The ports of other clusters. */
     readonly reserved: ReadonlySet<number>
     /** The ports of a cluster at that base. */
-    readonly plan: (basePort: number) => readonly NamedPort[]
+    readonly plan: (basePort: number) => readonly LabelledPort[]
   },
 ): Promise<{ readonly basePort: number; readonly conflict: PortHolder | undefined }> {
   let conflict: PortHolder | undefined

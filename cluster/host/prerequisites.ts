@@ -6,8 +6,8 @@ import {
   hasHttpd,
   installCommand,
   missingPrograms,
-  type Program,
-  programs,
+  type HostProgram,
+  hostPrograms,
 } from '../../lib/platform/host/programs.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
@@ -19,7 +19,7 @@ import type { Shell } from './shell.ts'
 import { sudoCommand } from './sudo-user.ts'
 
 /** A reason why real containers cannot run, and a command that removes it. */
-export interface Obstacle {
+export interface MissingPrerequisite {
   readonly reason: string
   readonly fix?: string | undefined
 }
@@ -82,7 +82,7 @@ export async function findObstacles(
   platform: NamespacePlatform,
   dir: string,
   scratch: string = dir,
-): Promise<readonly Obstacle[]> {
+): Promise<readonly MissingPrerequisite[]> {
   const obstacles = await inspectMachine(shell, platform, dir)
   const failure = obstacles.length === 0 ? await tryContainers(shell, platform, scratch) : undefined
   if (failure === undefined) return obstacles
@@ -95,7 +95,7 @@ async function findObstaclesToRestart(
   shell: Shell,
   platform: NetworkPlatform,
   dir: string,
-): Promise<readonly Obstacle[]> {
+): Promise<readonly MissingPrerequisite[]> {
   const obstacles = await inspectMachine(shell, platform, dir)
   if (obstacles.length > 0 || shell.uid !== 0) return obstacles
   return (await tryTool(platform, ['unshare', '--net', '--mount', 'sh', '-c', ':'])) === undefined
@@ -107,10 +107,10 @@ async function inspectMachine(
   shell: Shell,
   platform: NetworkPlatform,
   dir: string,
-): Promise<readonly Obstacle[]> {
+): Promise<readonly MissingPrerequisite[]> {
   if (!shell.platform.startsWith('linux')) return [{ reason: 'real containers need Linux' }]
   const { files } = platform
-  const obstacles: Obstacle[] = []
+  const obstacles: MissingPrerequisite[] = []
   const missing = [
     ...missingPrograms(files, shell.env, 'kubelet', 'cluster'),
     ...(shell.uid === 0 ? [] : missingPrograms(files, shell.env, 'rootless')),
@@ -145,7 +145,7 @@ export function requireOpenFiles(files: Files): void {
 }
 
 /** Features of real containers that lack a program. */
-export function findMissingFeatures(shell: Shell, files: Files): readonly Obstacle[] {
+export function findMissingFeatures(shell: Shell, files: Files): readonly MissingPrerequisite[] {
   const missing = missingPrograms(files, shell.env, 'feature').map((program) => ({
     reason: `${program.name === 'busybox' ? 'a static busybox' : program.name} is missing, needed for ${program.purpose}`,
     fix: install(shell, files, [program]),
@@ -156,12 +156,15 @@ export function findMissingFeatures(shell: Shell, files: Files): readonly Obstac
   return [...missing, { reason }]
 }
 
-async function rootlessObstacles(shell: Shell, platform: NetworkPlatform): Promise<readonly Obstacle[]> {
+async function rootlessObstacles(
+  shell: Shell,
+  platform: NetworkPlatform,
+): Promise<readonly MissingPrerequisite[]> {
   const read = (path: string): string =>
     platform.files.exists(path) ? platform.files.readText(path).trim() : ''
   const succeeds = async (command: string, ...args: readonly string[]): Promise<boolean> =>
     (await tryTool(platform, [command, ...args])) !== undefined
-  const obstacles: Obstacle[] = []
+  const obstacles: MissingPrerequisite[] = []
   const [major = 0, minor = 0] = read('/proc/sys/kernel/osrelease').split(/\D/).map(Number)
   if (major * 1000 + minor < 5011) obstacles.push({ reason: 'rootless overlayfs needs Linux 5.11 or newer' })
   // Mounting /proc also fails inside a container that masks parts of it, and runc would fail the same way.
@@ -218,12 +221,12 @@ function reinstall(shell: Shell, files: Files, program: string): string {
   return install(
     shell,
     files,
-    programs.filter(({ name }) => name === program),
+    hostPrograms.filter(({ name }) => name === program),
     'reinstall',
   )
 }
 
-function install(shell: Shell, files: Files, wanted: readonly Program[], action?: 'reinstall'): string {
+function install(shell: Shell, files: Files, wanted: readonly HostProgram[], action?: 'reinstall'): string {
   const command = installCommand(files, shell.env, wanted, action)
   if (command !== undefined) return `${shell.uid === 0 ? '' : 'sudo '}${command}`
   return `export PATH=/a/directory/with/${wanted.map(({ name }) => name).join(',')}:$PATH`

@@ -1,6 +1,6 @@
 /** A deadline for a process to become ready that also suits a machine which is short of CPU. */
 import type { Clock } from '../../lib/platform/clock.ts'
-import { isBusy, type Processes } from '../../lib/platform/processes.ts'
+import { isProcessBusy, type Processes } from '../../lib/platform/processes.ts'
 import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 
 interface DeadlinePlatform {
@@ -42,7 +42,7 @@ export function idleStopwatch({ clock, processes }: DeadlinePlatform): (pids: re
   let busyMs = 0
   return (pids) => {
     const nowMs = clock.monotonicMs()
-    if (pids.some((pid) => isBusy(processes.find(pid)))) busyMs += nowMs - polledMs
+    if (pids.some((pid) => isProcessBusy(processes.find(pid)))) busyMs += nowMs - polledMs
     polledMs = nowMs
     return nowMs - startMs - Math.min(busyMs, busyMaxMs)
   }

@@ -10,14 +10,14 @@
  *
  * The backoff starts at 100 ms and doubles up to 10 s.
  */
-import type { StatusChange } from '../../lib/trace/events.ts'
+import type { ProcessStatusEvent } from '../../lib/trace/events.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Clock, Timer } from '../../lib/platform/clock.ts'
 import { backoffMs } from '../../lib/platform/timeouts/liveness.ts'
 import type { ChildProcess, Processes, ProcessExit } from '../../lib/platform/processes.ts'
 import { stretched } from '../../lib/platform/timeouts/slowdown.ts'
 
-export type Phase = 'stopped' | 'running' | 'waiting' | 'down'
+export type ProcessPhase = 'stopped' | 'running' | 'waiting' | 'down'
 
 export const backoffFirstMs = 100
 export const backoffMaxMs = 10_000
@@ -31,7 +31,7 @@ export const failuresMax = 6
 export interface ProcessView {
   readonly name: string
   readonly kind: string
-  readonly phase: Phase
+  readonly phase: ProcessPhase
   readonly pid: number | undefined
   readonly isPaused: boolean
   /** The number of restarts after unexpected exits. */
@@ -66,7 +66,7 @@ export interface SupervisedOptions {
   /** Called after every change of pid or phase. */
   readonly onChange: () => void
   /** Called at the moment of the signal, so that the record of elections has causes before their effects. */
-  readonly onStatus?: (status: StatusChange['status']) => void
+  readonly onStatus?: (status: ProcessStatusEvent['status']) => void
   readonly onUnexpectedExit: (reason: string, restartMs: number) => void
 }
 
@@ -74,7 +74,7 @@ export class SupervisedProcess {
   readonly name: string
   readonly #options: SupervisedOptions
   #child: ChildProcess | undefined
-  #phase: Phase = 'stopped'
+  #phase: ProcessPhase = 'stopped'
   #isPaused = false
   #args: readonly string[] | undefined
   #restarts = 0

@@ -5,7 +5,7 @@
 import { sleep } from '../../lib/platform/clock.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { ChildProcess, ProcessResult } from '../../lib/platform/processes.ts'
-import { type Command, type NetworkPlatform, runTool, setupError, tryTool } from './network-tools.ts'
+import { type ToolCommand, type NetworkPlatform, runTool, setupError, tryTool } from './network-tools.ts'
 
 export type NamespacePlatform = Pick<Platform, 'clock' | 'files' | 'processes'>
 
@@ -45,7 +45,7 @@ export async function readIdMaps(platform: NetworkPlatform): Promise<IdMaps | un
  */
 export async function holdUserNamespace(
   platform: NamespacePlatform,
-  [command, ...args]: Command,
+  [command, ...args]: ToolCommand,
   { dieWithParent }: { readonly dieWithParent: boolean },
 ): Promise<ChildProcess> {
   const { clock, processes } = platform
@@ -79,7 +79,7 @@ export async function holdUserNamespace(
 /** Runs a command that may access the files of rootless containers. Does not throw for its exit code. */
 export async function runInUserNamespace(
   platform: NamespacePlatform,
-  command: Command,
+  command: ToolCommand,
 ): Promise<ProcessResult> {
   const holder = await holdUserNamespace(platform, ['unshare', '--user'], { dieWithParent: true })
   try {

@@ -17,7 +17,7 @@ type Site = { readonly platform: Platform; readonly shell: Shell; readonly found
  * @throws CliError before removing anything, if an image is unknown or in use
  */
 export async function removeImages(site: Site, references: readonly string[]): Promise<readonly string[]> {
-  const { store, users } = await open(site)
+  const { store, users } = await openStoreWithUsers(site)
   const all = await store.list()
   const chosen: { readonly image: Image; readonly name: string | undefined }[] = []
   for (const reference of references) {
@@ -52,7 +52,7 @@ export async function removeImages(site: Site, references: readonly string[]): P
  * unused ones but the samples. Returns their names.
  */
 export async function pruneImages(site: Site, includesLoaded: boolean): Promise<readonly string[]> {
-  const { store, users } = await open(site)
+  const { store, users } = await openStoreWithUsers(site)
   const removed: string[] = []
   for (const image of await store.list()) {
     const isLoaded = image.names.length > 0 && image.digests.length === 0
@@ -76,7 +76,7 @@ function isSample(name: string): boolean {
  * Opens the image store. `users` maps an image's id to a pod that uses the image. It is built from the
  * container records, which also exist while the cluster is stopped.
  */
-async function open({ platform, shell, found }: Site) {
+async function openStoreWithUsers({ platform, shell, found }: Site) {
   const { files } = platform
   const paths = clusterPaths(found.dir)
   const { readContainer } = await import('../../kubelet/index.ts')

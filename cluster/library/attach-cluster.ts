@@ -6,11 +6,11 @@ import { warnOfUnknownOptions } from '../../lib/platform/node/warnings.ts'
 import { readClusterFile } from '../definition/cluster-file.ts'
 import { localMachinesOf } from '../definition/machines.ts'
 import { requireControl } from '../supervisor/control-client.ts'
-import type { Backend } from './backend.ts'
+import type { ClusterBackend } from './backend.ts'
 import { createCluster } from './cluster.ts'
 import { pathOf } from './manifests.ts'
-import { connect, loadImages } from './process-backend.ts'
-import { type Settings, settingsOf } from './settings.ts'
+import { connect, loadStartImages } from './process-backend.ts'
+import { type LibrarySettings, librarySettingsOf } from './settings.ts'
 import type { Cluster, ClusterOptions } from './types.ts'
 
 export interface AttachOptions extends Pick<ClusterOptions, 'images' | 'timeoutMs' | 'signal'> {
@@ -39,8 +39,8 @@ export async function attachCluster(options: AttachOptions): Promise<Cluster> {
   const { length } = cluster.shape.hasMachines
     ? localMachinesOf(cluster.processes.map(({ name }) => name))
     : []
-  const settings: Settings = {
-    ...settingsOf({
+  const settings: LibrarySettings = {
+    ...librarySettingsOf({
       images: rest.images,
       timeoutMs: rest.timeoutMs,
       signal: rest.signal,
@@ -52,11 +52,11 @@ export async function attachCluster(options: AttachOptions): Promise<Cluster> {
     nodes: cluster.shape.nodes,
     volumeType: cluster.nodeSettings?.volumeType ?? 'directory',
   }
-  if (settings.runtime === 'runc') await loadImages(platform, dir, settings)
+  if (settings.runtime === 'runc') await loadStartImages(platform, dir, settings)
   return createCluster(withCleanups(connect(platform, { cluster, dir }, async () => {})), settings)
 }
 
-function withCleanups(backend: Backend): Backend {
+function withCleanups(backend: ClusterBackend): ClusterBackend {
   const cleanups = new Set<() => Promise<void>>()
   const close = async (): Promise<void> => {
     const failures: string[] = []

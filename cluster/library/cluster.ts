@@ -5,22 +5,22 @@ import { withDeadline } from '../../lib/platform/clock.ts'
 import { untilAborted } from '../../lib/platform/async/signals.ts'
 import { requireRealNextTick } from '../../lib/platform/node/mocks.ts'
 import { warnOfUnknownOptions } from '../../lib/platform/node/warnings.ts'
-import type { Backend } from './backend.ts'
+import type { ClusterBackend } from './backend.ts'
 import { Attachments } from './clients/attachments.ts'
 import { publicClient } from './clients/object-client.ts'
-import { createFaults, leaderOf } from './faults.ts'
+import { createFaults, currentLeaderOf } from './faults.ts'
 import { clusterInternals } from './internals.ts'
 import { applyObjects, readManifests } from './manifests.ts'
 import { resetCluster } from './reset.ts'
-import type { Settings } from './settings.ts'
-import { openSnapshot, requireCompatible, Snapshot } from './snapshot.ts'
+import type { LibrarySettings } from './settings.ts'
+import { openSnapshot, requireCompatible, LibrarySnapshot } from './snapshot.ts'
 import type { Cluster, ProcessState } from './types.ts'
 
 const pollMs = 25
 /** How long a wait that has timed out may take to list the state of the processes. */
 const statusTimeoutMs = 2_000
 
-export function createCluster(base: Backend, settings: Settings): Cluster {
+export function createCluster(base: ClusterBackend, settings: LibrarySettings): Cluster {
   const attachments = new Attachments(base)
   const backend = attachments.extendedBackend()
   const closed = new AbortController()
@@ -32,7 +32,7 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
     if (settings.isolation !== 'sim') requireRealNextTick()
     return closing
   }
-  const open = (): Backend => {
+  const open = (): ClusterBackend => {
     settings.signal?.throwIfAborted()
     if (closing) throw new Error('the cluster is closed')
     if (settings.isolation === 'process') requireRealNextTick()
@@ -62,7 +62,7 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
     faults,
     apply: async (...manifests) =>
       applyObjects({ client: publicClient(open().client), waitFor }, readManifests(manifests, settings)),
-    snapshot: async () => new Snapshot(await backend.track(readObjects(open().store())), settings),
+    snapshot: async () => new LibrarySnapshot(await backend.track(readObjects(open().store())), settings),
     reset: async (source) => {
       const snapshot = await openSnapshot(source)
       requireCompatible(snapshot, settings)
@@ -84,19 +84,19 @@ export function createCluster(base: Backend, settings: Settings): Cluster {
   return cluster
 }
 
-function createLeaderWait(backend: Backend, waitFor: Cluster['waitFor']): Cluster['leader'] {
+function createLeaderWait(backend: ClusterBackend, waitFor: Cluster['waitFor']): Cluster['leader'] {
   return (options = {}) => {
     const { not, timeoutMs, signal } = warnOfUnknownOptions('leader', options, ['not', 'timeoutMs', 'signal'])
     const what = not === undefined ? 'a leader' : `a leader other than ${not}`
     const probe = async (): Promise<string | undefined> => {
-      const name = leaderOf(await backend.status())
+      const name = currentLeaderOf(await backend.status())
       return name === not ? undefined : name
     }
     return waitFor(what, probe, { timeoutMs, signal })
   }
 }
 
-function createWait(open: () => Backend, settings: Settings): Cluster['waitFor'] {
+function createWait(open: () => ClusterBackend, settings: LibrarySettings): Cluster['waitFor'] {
   return async (what, probe, options = {}) => {
     warnOfUnknownOptions('waitFor', options, ['timeoutMs', 'signal'])
     const { timeoutMs = settings.timeoutMs, signal } = options
@@ -131,17 +131,20 @@ function createWait(open: () => Backend, settings: Settings): Cluster['waitFor']
   }
 }
 
-function describeProcesses(backend: Backend): Promise<readonly string[]> {
+function describeProcesses(backend: ClusterBackend): Promise<readonly string[]> {
   const deadline = { clock: backend.platform.clock, timeoutMs: statusTimeoutMs, attempted: 'status' }
   return withDeadline(deadline, (signal) => untilAborted(backend.status(), signal)).then(
-    (states) => troubledAmong(states).map(describe),
+    (states) => unhealthyAmong(states).map(describe),
     (error: unknown) => [`the state of the processes is unknown (${messageOf(error)})`],
   )
 }
 
 /** The processes that have a failure, and all members of a store that has no leader. */
-function troubledAmong(states: readonly ProcessState[]): readonly ProcessState[] {
-  const healthy = ['running', ...(leaderOf(states) === undefined ? [] : ['leader', 'follower', 'learner'])]
+function unhealthyAmong(states: readonly ProcessState[]): readonly ProcessState[] {
+  const healthy = [
+    'running',
+    ...(currentLeaderOf(states) === undefined ? [] : ['leader', 'follower', 'learner']),
+  ]
   return states.filter(({ state, isCut }) => isCut || !healthy.includes(state))
 }
 

@@ -1,21 +1,21 @@
 /** Implements `cluster.faults` on top of any backend. */
-import type { Action } from '../../lib/faults/actions.ts'
+import type { ProcessAction } from '../../lib/faults/actions.ts'
 import { isMember, parseTarget, processKindOf } from '../../lib/faults/active/fault-target.ts'
-import { holdersOf, isRole, type Replica, resolveTargets } from '../../lib/faults/targets.ts'
+import { holdersOf, isRole, type ComponentReplica, resolveTargets } from '../../lib/faults/targets.ts'
 import { warn } from '../../lib/platform/node/warnings.ts'
-import type { Backend } from './backend.ts'
-import { runSchedule } from './scheduled-faults.ts'
-import type { Settings } from './settings.ts'
+import type { ClusterBackend } from './backend.ts'
+import { runFaultSchedule } from './scheduled-faults.ts'
+import type { LibrarySettings } from './settings.ts'
 import type { Cluster, Faults, ProcessState } from './types.ts'
 
 export function createFaults(
-  open: () => Backend,
+  open: () => ClusterBackend,
   waitFor: Cluster['waitFor'],
-  settings: Settings,
+  settings: LibrarySettings,
   closed: AbortSignal,
 ): Faults {
   const resolve = createResolver(open, waitFor)
-  const act = async (action: Action, target: string): Promise<string> => {
+  const act = async (action: ProcessAction, target: string): Promise<string> => {
     const before = await open().status()
     const state = before.find((process) => process.name === target)?.state
     const isRecovery = action === 'start' || action === 'resume'
@@ -60,7 +60,7 @@ export function createFaults(
       await open().partition(hasRest ? [...sides, ['rest']] : sides)
     },
     run: async (schedule, options) =>
-      runSchedule(open(), schedule, {
+      runFaultSchedule(open(), schedule, {
         resolve: async (name) => holdersOf(isRole(name) ? replicasOf(await open().status()) : [], name),
         closed,
         settings,
@@ -83,7 +83,7 @@ export function createFaults(
  * Creates the function that resolves targets to names. Unlike the CLI, it waits until a role such as `leader`
  * has a holder.
  */
-function createResolver(open: () => Backend, waitFor: Cluster['waitFor']) {
+function createResolver(open: () => ClusterBackend, waitFor: Cluster['waitFor']) {
   return async (verb: string, targets: readonly string[], processes: readonly ProcessState[]) => {
     const known = [...processes.map(({ name }) => name), ...(verb === 'partition' ? ['rest', 'api'] : [])]
     const others = targets.filter((target) => !known.includes(target))
@@ -106,8 +106,8 @@ function createResolver(open: () => Backend, waitFor: Cluster['waitFor']) {
  * If two replicas of a component both claim to lead, as before a deposed leader notices its successor,
  * neither counts as the leader.
  */
-function replicasOf(processes: readonly ProcessState[]): readonly Replica[] {
-  const leader = leaderOf(processes)
+function replicasOf(processes: readonly ProcessState[]): readonly ComponentReplica[] {
+  const leader = currentLeaderOf(processes)
   const leaders = processes.filter(({ isLeading }) => isLeading).map(({ name }) => name)
   const isSole = (name: string) =>
     leaders.filter((other) => processKindOf(other) === processKindOf(name)).join() === name
@@ -115,7 +115,7 @@ function replicasOf(processes: readonly ProcessState[]): readonly Replica[] {
 }
 
 /** A partitioned leader may not know about a later term yet. */
-export function leaderOf(processes: readonly ProcessState[]): string | undefined {
+export function currentLeaderOf(processes: readonly ProcessState[]): string | undefined {
   const latestTerm = Math.max(...processes.map(({ term = 0 }) => term))
   return processes.find(({ state, term }) => state === 'leader' && term === latestTerm)?.name
 }

@@ -8,7 +8,7 @@ import type { HttpHandler, HttpRequest, HttpResponse, HttpUpgrade } from '../../
 import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
 import { createOwnedDirectory, findAbandoned } from '../../lib/platform/node/owned-directories.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import type { Gateway, Send } from './backend.ts'
+import type { Gateway, SendApiCall } from './backend.ts'
 import { jsonResponse } from '../../lib/platform/connections/http-responses.ts'
 
 const host = '127.0.0.1'
@@ -19,7 +19,7 @@ const hopByHopHeader = /^(:.*|connection|keep-alive|transfer-encoding|content-le
 /** Requests that present the kubeconfig's certificate are sent with `isAdmin`. */
 export async function openGateway(
   { network, files }: Platform,
-  send: Send,
+  send: SendApiCall,
   namespace?: string,
 ): Promise<Gateway> {
   const ca = await createCa({ commonName: 'skedia' })

@@ -8,16 +8,16 @@ import { sleep } from '../../lib/platform/clock.ts'
 import { toHex } from '../../lib/platform/encoding/hex.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
-import type { Backend } from './backend.ts'
+import type { ClusterBackend } from './backend.ts'
 import { openGateway } from './gateway.ts'
 import { withLoopback } from './loopback.ts'
 import { memoryBackend, PendingCalls } from './memory-backend.ts'
 import { MemoryCluster } from './memory-cluster.ts'
-import type { Settings } from './settings.ts'
+import type { LibrarySettings } from './settings.ts'
 
 const stepMsMax = 20
 
-export async function startInprocBackend(settings: Settings): Promise<Backend> {
+export async function startInprocBackend(settings: LibrarySettings): Promise<ClusterBackend> {
   const real = createNodePlatform({ component: 'library', logLevel: 'silent' })
   const { clock } = real
   const startMs = clock.monotonicMs()

@@ -1,12 +1,12 @@
 /** What `skedia/testing` needs of a cluster beyond its public interface. */
-import type { Backend } from './backend.ts'
-import type { Settings } from './settings.ts'
+import type { ClusterBackend } from './backend.ts'
+import type { LibrarySettings } from './settings.ts'
 
 export interface ClusterInternals
-  extends Pick<Backend, 'platform' | 'send' | 'track' | 'client' | 'cleanups' | 'kubeconfigPath'> {
+  extends Pick<ClusterBackend, 'platform' | 'send' | 'track' | 'client' | 'cleanups' | 'kubeconfigPath'> {
   /** Aborts before anything is stopped or removed. */
   readonly closed: AbortSignal
-  readonly settings: Settings
+  readonly settings: LibrarySettings
 }
 
 /** The keys are the objects that `startCluster()` returns. */

@@ -12,7 +12,7 @@ import { parseYamlDocuments } from '../../lib/api/meta/yaml.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
 import { groupVersionPath } from '../../lib/client/resource-client.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import { decodeText } from '../../lib/platform/encoding/text-encoding.ts'
+import { decodeTextFile } from '../../lib/platform/encoding/text-encoding.ts'
 import type { ApiClient } from './clients/types.ts'
 import { toApiFields } from './foreign-objects.ts'
 import { type RenderOptions, rendererOf, runRenderer } from './renderers.ts'
@@ -65,7 +65,7 @@ function filesAt(path: string): readonly string[] {
 
 function readFile(path: string): readonly NamedObject[] {
   const bytes = readFileSync(path)
-  const objects = parseManifests(decodeText(bytes), path)
+  const objects = parseManifests(decodeTextFile(bytes), path)
   // A comment in another encoding does no harm.
   const damaged = isUtf8(bytes)
     ? undefined
@@ -136,7 +136,10 @@ export async function deleteObjects(client: ApiClient, objects: readonly NamedOb
  * The stored form of `object`, if there is one. There is none if the cluster does not serve the object's
  * kind.
  */
-export async function findObject(client: ApiClient, object: NamedObject): Promise<ApiObject | undefined> {
+export async function findStoredObject(
+  client: ApiClient,
+  object: NamedObject,
+): Promise<ApiObject | undefined> {
   const { name, namespace = 'default' } = object.metadata
   try {
     return await client.resource(await discover(client, object), namespace).get(name)

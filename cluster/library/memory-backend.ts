@@ -2,13 +2,13 @@
  * The part of the backend that `inproc` and `sim` share. Every promise returned to the test passes through
  * `track`, so that it settles even if the simulation stops.
  */
-import type { ApiClient } from '../../lib/client/index.ts'
-import { act, partition } from '../../lib/faults/active/commands.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
+import { applyAction, beginPartition } from '../../lib/faults/active/commands.ts'
 import { parseTarget } from '../../lib/faults/active/fault-target.ts'
 import { injectorOf, scheduledIn } from '../../lib/faults/active/injector.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import type { StoreClient } from '../../store/client/index.ts'
-import type { Backend } from './backend.ts'
+import type { ClusterBackend } from './backend.ts'
 import type { MemoryCluster } from './memory-cluster.ts'
 
 type Track = <T>(call: Promise<T>) => Promise<T>
@@ -16,7 +16,7 @@ type Track = <T>(call: Promise<T>) => Promise<T>
 export function memoryBackend(
   cluster: MemoryCluster,
   track: Track,
-): Omit<Backend, 'kubeconfig' | 'kubeconfigPath' | 'close'> {
+): Omit<ClusterBackend, 'kubeconfig' | 'kubeconfigPath' | 'close'> {
   const { clock } = cluster.platform
   let store: StoreClient | undefined
   // A fault takes no virtual time, unless the API must be asked for a pod's UID.
@@ -31,15 +31,15 @@ export function memoryBackend(
     track,
     adopt: (client) => trackedClient(client, track),
     status: async () => cluster.status(),
-    act: (action, names) => trackLookups(names, act(cluster.faults, action, names)),
-    partition: (groups) => trackLookups(groups.flat(), partition(cluster.faults, groups)),
+    act: (action, names) => trackLookups(names, applyAction(cluster.faults, action, names)),
+    partition: (groups) => trackLookups(groups.flat(), beginPartition(cluster.faults, groups)),
     inject: injectorOf(clock, scheduledIn(cluster.faults)),
     heal: () => cluster.faults.end(() => true),
     sleep: (durationMs) => track(sleep(clock, durationMs)),
   }
 }
 
-function trackedClient(client: ApiClient, track: Track): ApiClient {
+function trackedClient(client: ComponentClient, track: Track): ComponentClient {
   /** Wraps a plain object so that the promises returned by its methods are tracked. */
   const tracked = <T extends object>(functions: T): T =>
     new Proxy(functions, {
@@ -52,7 +52,7 @@ function trackedClient(client: ApiClient, track: Track): ApiClient {
         }
       },
     })
-  return tracked<ApiClient>({
+  return tracked<ComponentClient>({
     ...client,
     resource: (resource, namespace) => {
       const verbs = client.resource(resource, namespace)

@@ -2,7 +2,7 @@
  * Runs the production components on the simulated platform, for `inproc` and `sim`. The caller advances time.
  */
 import type { Apiserver } from '../../apiserver/index.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 import { restoredOf } from '../state/backup/rewind-plan.ts'
 import { writeAll } from '../state/backup/rewind.ts'
 import { ChangeObserver } from './simulated/changes.ts'
@@ -30,7 +30,7 @@ import type { SimProcess, SimWorld } from '../../lib/platform/sim/index.ts'
 import { createStoreClient, type StoreClient } from '../../store/client/index.ts'
 import { MemoryBackendHost, type StoreMember, startStoreMember } from '../../store/index.ts'
 import { type ApiCall, sendOver } from './backend.ts'
-import { featuresOf, type Settings } from './settings.ts'
+import { featuresOfSettings, type LibrarySettings } from './settings.ts'
 import type { ProcessState } from './types.ts'
 
 const clientPort = 2379
@@ -81,7 +81,7 @@ export interface MemoryProcess {
 export class MemoryCluster {
   /** The test's own platform, on a host that faults do not affect. */
   readonly platform: Platform
-  readonly client: ApiClient
+  readonly client: ComponentClient
   readonly faults: ActiveFaults
   readonly #world: SimWorld
   readonly #memberNames: readonly string[]
@@ -95,12 +95,12 @@ export class MemoryCluster {
   readonly #hooks: MemoryHooks
   readonly #hasMachines: boolean
   readonly #http: { readonly admin: HttpClient; readonly anonymous: HttpClient }
-  readonly #from: Settings['from']
+  readonly #from: LibrarySettings['from']
   #lastApiserver: Apiserver | undefined
 
-  constructor(world: SimWorld, settings: Settings, hooks: MemoryHooks = {}) {
+  constructor(world: SimWorld, settings: LibrarySettings, hooks: MemoryHooks = {}) {
     const apiservers = numbered('a', settings.apiservers)
-    const features = featuresOf(settings)
+    const features = featuresOfSettings(settings)
     this.#world = world
     this.#hooks = hooks
     this.#impairments = new SimulatedImpairments(world)
@@ -387,17 +387,25 @@ export class MemoryCluster {
     return this.#world.startProcess({ name, machine: this.#world.machine(name) })
   }
 
-  #nodeProgram(name: string, settings: Settings): Program {
+  #nodeProgram(name: string, settings: LibrarySettings): Program {
     const boot = () => {
       const hardware = this.#newProcess(`${name}-hardware`)
-      const options = { podCidr: components.podCidrOf(name), defaultAnnotations: settings.defaultAnnotations }
+      const options = {
+        podCidr: components.simulatedPodCidrOf(name),
+        defaultAnnotations: settings.defaultAnnotations,
+      }
       return { hardware, host: createFakeNodeHost(hardware.platform, options) }
     }
     let node = boot()
     return {
       start: (process) =>
         components.startSimKubelet(
-          { platform: process.platform, name, apiservers: this.#apiservers, features: featuresOf(settings) },
+          {
+            platform: process.platform,
+            name,
+            apiservers: this.#apiservers,
+            features: featuresOfSettings(settings),
+          },
           guardService(process, node.host),
           kubeletPort,
         ),

@@ -23,10 +23,10 @@ import { packageLoaderOptions } from '../../lib/platform/node/package-loaders.ts
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { StoreClient } from '../../store/client/index.ts'
-import { type Backend, sendOver } from './backend.ts'
+import { type ClusterBackend, sendOver } from './backend.ts'
 import { exclusively, startOnFreePorts } from './port-block.ts'
-import type { Settings } from './settings.ts'
-import { startError } from './start-error.ts'
+import type { LibrarySettings } from './settings.ts'
+import { clusterStartError } from './start-error.ts'
 import type { ProcessState } from './types.ts'
 
 const connectTimeoutMs = 10_000
@@ -34,7 +34,7 @@ const imagesTimeoutMs = 30 * 60_000
 /** `skedia up` gets this long to report its own timeout, because it can name what was not ready. */
 const reportMs = 5_000
 
-export async function startProcessBackend(settings: Settings): Promise<Backend> {
+export async function startProcessBackend(settings: LibrarySettings): Promise<ClusterBackend> {
   if (process.platform === 'win32')
     throw new Error('Skedia cannot start a cluster on native Windows: run the tests in WSL2')
   const platform = createNodePlatform({ component: 'library', logLevel: 'silent' })
@@ -49,10 +49,12 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
       startOnFreePorts(platform, (basePort) => launch(platform, { ...settings, signal }, basePort))
     // Real nodes use the first free address range, so concurrent starts would pick the same one.
     return settings.runtime === 'runc' ? exclusively(platform, signal, start) : start()
-  }).catch((error: unknown) => Promise.reject(settings.signal?.aborted ? error : startError(error, settings)))
+  }).catch((error: unknown) =>
+    Promise.reject(settings.signal?.aborted ? error : clusterStartError(error, settings)),
+  )
   const stop = (): Promise<void> => started.stop().finally(release)
   try {
-    if (settings.runtime === 'runc') await loadImages(platform, started.dir, settings)
+    if (settings.runtime === 'runc') await loadStartImages(platform, started.dir, settings)
     return connect(platform, started, stop)
   } catch (error) {
     await stop()
@@ -60,7 +62,11 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
   }
 }
 
-async function launch(platform: Platform, settings: Settings, basePort: number): Promise<EphemeralCluster> {
+async function launch(
+  platform: Platform,
+  settings: LibrarySettings,
+  basePort: number,
+): Promise<EphemeralCluster> {
   const { members, apiservers, nodes, runtime, signal } = settings
   const values = {
     name: `test-${basePort}`,
@@ -101,7 +107,7 @@ async function launch(platform: Platform, settings: Settings, basePort: number):
 }
 
 /** Makes paths absolute, because `skedia up` would resolve them against the configuration file. */
-function configOf({ extraArgs }: Settings): string {
+function configOf({ extraArgs }: LibrarySettings): string {
   return JSON.stringify({ extraArgs }, (flag, value: unknown) =>
     /(file|config|dir|path)$/.test(flag) && typeof value === 'string' && /^[^-~]/.test(value)
       ? resolve(value)
@@ -109,10 +115,10 @@ function configOf({ extraArgs }: Settings): string {
   )
 }
 
-export async function loadImages(
+export async function loadStartImages(
   { processes }: Platform,
   dir: string,
-  { images, signal }: Settings,
+  { images, signal }: LibrarySettings,
 ): Promise<void> {
   if (images.length === 0) return
   const paths = images.map((image) =>
@@ -148,7 +154,7 @@ export function connect(
   platform: Platform,
   { cluster, dir }: FoundCluster,
   stop: () => Promise<void>,
-): Backend {
+): ClusterBackend {
   const { clock, files } = platform
   const control = requireControl(platform, { dir, cluster })
   const tls = clusterIdentity(files, dir, 'admin')

@@ -3,11 +3,11 @@ import { hitsWholeTarget } from '../../lib/faults/active/active-fault.ts'
 import { parseTarget, processKindOf, widened } from '../../lib/faults/active/fault-target.ts'
 import { needsRealPods } from '../../lib/faults/active/pods.ts'
 import {
-  choice,
+  choiceParameter,
   completed,
   type Fault,
   fieldsOfKind,
-  flawOf,
+  faultFlawOf,
   type Injection,
   isAppliedBy,
   wholeNumber,
@@ -15,16 +15,16 @@ import {
 } from '../../lib/faults/fault.ts'
 import { missesOf } from '../../lib/faults/misses.ts'
 import { Nemesis } from '../../lib/faults/nemesis.ts'
-import { type Target, UnsupportedFault } from '../../lib/faults/target.ts'
+import { type InjectionTarget, UnsupportedFault } from '../../lib/faults/target.ts'
 import { warn, warnOfUnknownOptions } from '../../lib/platform/node/warnings.ts'
 import { withAnySignal } from '../../lib/platform/async/signals.ts'
-import type { Backend } from './backend.ts'
-import type { Settings } from './settings.ts'
+import type { ClusterBackend } from './backend.ts'
+import type { LibrarySettings } from './settings.ts'
 
 interface RunOptions {
-  readonly resolve: Target['resolve']
+  readonly resolve: InjectionTarget['resolve']
   readonly closed: AbortSignal
-  readonly settings: Settings
+  readonly settings: LibrarySettings
   readonly onInjection: ((injection: Injection) => void) | undefined
 }
 
@@ -34,8 +34,8 @@ const time = wholeNumber(0, 2 ** 31 - 1, [])
  * Runs a schedule of faults. If one fault fails, all others are ended.
  * @throws RangeError before any fault begins, if the schedule has an invalid fault
  */
-export async function runSchedule(
-  backend: Backend,
+export async function runFaultSchedule(
+  backend: ClusterBackend,
   written: WrittenSchedule,
   { resolve, closed, settings, onInjection }: RunOptions,
 ): Promise<readonly Injection[]> {
@@ -66,7 +66,7 @@ export async function runSchedule(
 
 /** @throws RangeError, UnsupportedFault */
 export function requireRunnableFault(
-  { isolation, runtime }: Settings,
+  { isolation, runtime }: LibrarySettings,
   fault: Fault,
   processes: readonly string[],
 ): void {
@@ -74,10 +74,10 @@ export function requireRunnableFault(
   if (fault?.when) throw refusal('only simulate() has triggers; faults({ targets }) generates none')
   // A user's controller can have any name.
   const isProcess = processes.includes(fault?.target)
-  const flaw = flawOf(fault, {
+  const flaw = faultFlawOf(fault, {
     atMs: time,
     durationMs: time,
-    ...(isProcess && { target: choice(processes) }),
+    ...(isProcess && { target: choiceParameter(processes) }),
   })
   if (flaw) throw refusal(flaw)
   const fields = ['kind', ...Object.keys(fieldsOfKind(fault.kind)), 'target', 'atMs', 'durationMs']

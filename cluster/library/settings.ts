@@ -2,22 +2,22 @@
 import {
   type Features,
   isKubernetesVersion,
-  type KubernetesVersion,
+  type SupportedVersion,
   kubernetesVersions,
   resolveFeatures,
 } from '../../lib/api/features.ts'
 import { apiserversMax, nodesMax } from '../definition/cluster-plan.ts'
 import type { DefaultAnnotations } from '../../kubelet/runtime/fake/pod-script.ts'
 import { warn } from '../../lib/platform/node/warnings.ts'
-import { requireCompatible, type Snapshot } from './snapshot.ts'
+import { requireCompatible, type LibrarySnapshot } from './snapshot.ts'
 import type { ClusterOptions } from './types.ts'
 
-export type Settings = Required<
+export type LibrarySettings = Required<
   Omit<ClusterOptions, 'signal' | 'kubernetesVersion' | 'from' | 'machines'>
 > & {
   readonly machines: ClusterOptions['machines']
-  readonly from: Snapshot | undefined
-  readonly kubernetesVersion: KubernetesVersion | undefined
+  readonly from: LibrarySnapshot | undefined
+  readonly kubernetesVersion: SupportedVersion | undefined
   readonly signal: AbortSignal | undefined
   /** As for `--controllers`. Internal, and only for in-memory clusters. */
   readonly controllers?: readonly string[]
@@ -25,7 +25,7 @@ export type Settings = Required<
   readonly defaultAnnotations?: DefaultAnnotations | undefined
 }
 
-const defaults: Settings = {
+const defaults: LibrarySettings = {
   from: undefined,
   kubernetesVersion: undefined,
   featureGates: {},
@@ -45,9 +45,9 @@ const defaults: Settings = {
 }
 
 /** @throws TypeError that names the option, its value and the valid values */
-export function settingsOf(
-  options: Omit<ClusterOptions, 'from'> & Partial<Pick<Settings, 'from'>>,
-): Settings {
+export function librarySettingsOf(
+  options: Omit<ClusterOptions, 'from'> & Partial<Pick<LibrarySettings, 'from'>>,
+): LibrarySettings {
   const given = Object.entries(options).filter(([, value]) => value !== undefined)
   for (const [name] of given) {
     if (!Object.hasOwn(defaults, name))
@@ -57,8 +57,13 @@ export function settingsOf(
   }
   const { machines } = options
   const layout = machines && { members: machines, apiservers: machines, nodes: machines }
-  const settings: Settings = { ...defaults, ...options.from?.origin, ...layout, ...Object.fromEntries(given) }
-  const check = (name: keyof Settings, holds: boolean, expected: string): void => {
+  const settings: LibrarySettings = {
+    ...defaults,
+    ...options.from?.origin,
+    ...layout,
+    ...Object.fromEntries(given),
+  }
+  const check = (name: keyof LibrarySettings, holds: boolean, expected: string): void => {
     if (!holds) throw new TypeError(`startCluster: ${name} must be ${expected}, found ${settings[name]}`)
   }
   const checkInteger = (
@@ -102,7 +107,7 @@ export function settingsOf(
     Object.values(featureGates).every((isOn) => typeof isOn === 'boolean'),
     'an object of booleans',
   )
-  featuresOf(settings)
+  featuresOfSettings(settings)
   if (settings.from) requireCompatible(settings.from, settings)
   checkInteger('apiservers', 1, apiserversMax)
   checkInteger('nodes', 0, nodesMax)
@@ -112,6 +117,6 @@ export function settingsOf(
 }
 
 /** @throws RangeError if a gate cannot be set */
-export function featuresOf({ kubernetesVersion, featureGates }: Settings): Features {
+export function featuresOfSettings({ kubernetesVersion, featureGates }: LibrarySettings): Features {
   return resolveFeatures({ version: kubernetesVersion, gates: featureGates })
 }

@@ -8,10 +8,10 @@
  * settles.
  */
 import { SimWorld } from '../../lib/platform/sim/index.ts'
-import type { Backend } from './backend.ts'
+import type { ClusterBackend } from './backend.ts'
 import { memoryBackend, PendingCalls } from './memory-backend.ts'
 import { MemoryCluster } from './memory-cluster.ts'
-import type { Settings } from './settings.ts'
+import type { LibrarySettings } from './settings.ts'
 
 const stepMs = 5
 /** Shorter sleeps are not worth skipping. */
@@ -19,7 +19,7 @@ const longSleepMs = 60_000
 /** The end of a sleep is not skipped, so that every Lease has just been renewed when the test resumes. */
 const renewalsMs = 11_000
 
-export function startSimBackend(settings: Settings): Backend {
+export function startSimBackend(settings: LibrarySettings): ClusterBackend {
   const world = new SimWorld(BigInt(settings.seed))
   const cluster = new MemoryCluster(world, settings)
   const calls = new PendingCalls()

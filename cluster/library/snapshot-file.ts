@@ -1,6 +1,6 @@
 /** Stores a snapshot in the format of `skedia backup`. The file has no private keys. */
 import { dirname } from 'node:path'
-import { type KubernetesVersion, latestVersion, type Switches } from '../../lib/api/features.ts'
+import { type SupportedVersion, latestVersion, type Switches } from '../../lib/api/features.ts'
 import { readBackup, writeBackup } from '../state/backup/backup-file.ts'
 import { restoredOf } from '../state/backup/rewind-plan.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
@@ -15,15 +15,15 @@ import { complete } from '../../lib/platform/async/slices.ts'
 import { type KeyValues, readSnapshotKeys, snapshotOfKeys } from '../../store/snapshot-file/snapshot-keys.ts'
 
 /** The options that the objects depend on. */
-export interface Origin {
-  readonly kubernetesVersion: KubernetesVersion | undefined
+export interface SnapshotOrigin {
+  readonly kubernetesVersion: SupportedVersion | undefined
   readonly featureGates: Switches
   readonly nodes: number
 }
 
 interface Contents {
   readonly objects: KeyValues
-  readonly origin: Origin
+  readonly origin: SnapshotOrigin
 }
 
 /** Replaces the file with one rename. */
@@ -59,7 +59,7 @@ export async function readSnapshotFile(path: string): Promise<Contents> {
 }
 
 /** The `cluster.json` of the backup. A restore takes only the shape and the settings from that file. */
-function definitionOf(origin: Origin, createdAt: string): ClusterFile {
+function definitionOf(origin: SnapshotOrigin, createdAt: string): ClusterFile {
   const { kubernetesVersion, featureGates, nodes } = origin
   return planCluster({
     ...{ name: 'snapshot', id: '000000', token: 'none', createdAt, skediaVersion: version },

@@ -4,14 +4,14 @@ import { latestVersion } from '../../lib/api/features.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import type { KeyValues } from '../../store/snapshot-file/snapshot-keys.ts'
 import { pathOf } from './manifests.ts'
-import type { Origin } from './snapshot-file.ts'
+import type { SnapshotOrigin } from './snapshot-file.ts'
 import type { ClusterSnapshot, SnapshotSource } from './types.ts'
 
-export class Snapshot implements ClusterSnapshot {
+export class LibrarySnapshot implements ClusterSnapshot {
   readonly objects: KeyValues
-  readonly origin: Origin
+  readonly origin: SnapshotOrigin
 
-  constructor(objects: KeyValues, { kubernetesVersion, featureGates, nodes }: Origin) {
+  constructor(objects: KeyValues, { kubernetesVersion, featureGates, nodes }: SnapshotOrigin) {
     this.objects = objects
     this.origin = { kubernetesVersion, featureGates, nodes }
   }
@@ -22,16 +22,16 @@ export class Snapshot implements ClusterSnapshot {
 }
 
 /** A file is read and verified in full. @throws Error if it is damaged; TypeError */
-export async function openSnapshot(source: SnapshotSource): Promise<Snapshot> {
-  if (source instanceof Snapshot) return source
+export async function openSnapshot(source: SnapshotSource): Promise<LibrarySnapshot> {
+  if (source instanceof LibrarySnapshot) return source
   if (pathOf(source) === undefined)
     throw new TypeError(`expected the result of cluster.snapshot() or the path of a file, found ${source}`)
   const { objects, origin } = await (await import('./snapshot-file.ts')).readSnapshotFile(absolute(source))
-  return new Snapshot(objects, origin)
+  return new LibrarySnapshot(objects, origin)
 }
 
 /** @throws RangeError if the objects may have fields that the cluster's release does not know */
-export function requireCompatible({ origin }: Snapshot, settings: Origin): void {
+export function requireCompatible({ origin }: LibrarySnapshot, settings: SnapshotOrigin): void {
   const saved = origin.kubernetesVersion ?? latestVersion
   const own = settings.kubernetesVersion ?? latestVersion
   if (saved > own) throw new RangeError(`cannot use a snapshot of Kubernetes ${saved} in a cluster of ${own}`)

@@ -3,10 +3,10 @@ import { nodes } from '../../lib/api/core/node.ts'
 import { serviceAccounts } from '../../lib/api/core/service-account.ts'
 import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
 import { requireRealTimers } from '../../lib/platform/node/mocks.ts'
-import type { Backend } from './backend.ts'
+import type { ClusterBackend } from './backend.ts'
 import { createCluster } from './cluster.ts'
 import { readManifests } from './manifests.ts'
-import { type Settings, settingsOf } from './settings.ts'
+import { type LibrarySettings, librarySettingsOf } from './settings.ts'
 import { openSnapshot } from './snapshot.ts'
 import type { Cluster, ClusterOptions } from './types.ts'
 
@@ -16,10 +16,12 @@ import type { Cluster, ClusterOptions } from './types.ts'
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   const from = options.from === undefined ? undefined : await openSnapshot(options.from)
-  return (await openCluster(settingsOf({ ...options, from }))).cluster
+  return (await openLibraryCluster(librarySettingsOf({ ...options, from }))).cluster
 }
 
-export async function openCluster(settings: Settings): Promise<{ cluster: Cluster; backend: Backend }> {
+export async function openLibraryCluster(
+  settings: LibrarySettings,
+): Promise<{ cluster: Cluster; backend: ClusterBackend }> {
   requireRealTimers({ isVirtual: settings.isolation === 'sim' })
   const objects = readManifests(settings.manifests, settings)
   settings.signal?.throwIfAborted()
@@ -44,7 +46,7 @@ export async function openCluster(settings: Settings): Promise<{ cluster: Cluste
   }
 }
 
-async function startBackend(settings: Settings): Promise<Backend> {
+async function startBackend(settings: LibrarySettings): Promise<ClusterBackend> {
   switch (settings.isolation) {
     case 'process':
       return (await import('./process-backend.ts')).startProcessBackend(settings)

@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { codeOf, messageOf } from '../../lib/platform/assert.ts'
 import { DeadlineExceeded } from '../../lib/platform/clock.ts'
-import type { Settings } from './settings.ts'
+import type { LibrarySettings } from './settings.ts'
 
 /** The first line has the cause, and the second the fix. */
-export function startError(cause: unknown, settings: Settings): Error {
+export function clusterStartError(cause: unknown, settings: LibrarySettings): Error {
   const isTimeout = cause instanceof DeadlineExceeded
   const message = isTimeout ? `timed out after ${settings.timeoutMs} ms` : messageOf(cause)
   const [first, ...details] = message.split('\n')
@@ -18,7 +18,7 @@ export function startError(cause: unknown, settings: Settings): Error {
   return new Error(lines.join('\n  '), { cause })
 }
 
-function adviceFor(cause: unknown, { extraArgs, runtime, volumeType }: Settings): string {
+function adviceFor(cause: unknown, { extraArgs, runtime, volumeType }: LibrarySettings): string {
   const code = codeOf(cause) ?? ''
   if (['E_DISK_FULL', 'E_DIR_UNWRITABLE', 'ENOSPC', 'ENOENT', 'ENOTDIR', 'EACCES', 'EROFS'].includes(code))
     return `set TMPDIR to a writable directory with free space, in place of ${tmpdir()}`

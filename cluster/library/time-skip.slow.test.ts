@@ -6,7 +6,7 @@ import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { nightly } from '../../lib/platform/testing/skip.ts'
 import { type AnyObject, type Cluster, resources, startCluster } from '../../cli/exports/index.ts'
 import { MemoryCluster } from './memory-cluster.ts'
-import { settingsOf } from './settings.ts'
+import { librarySettingsOf } from './settings.ts'
 import { completedJobs, dayMs, hourlyCronJob, hourMs, livenessOf, minuteMs } from './time-skip.fixture.ts'
 
 t.setTimeout(600_000)
@@ -242,7 +242,7 @@ t.test("the harness can skip too, and a pod's token is renewed at 80% of its hou
       return inner.listenHttp({ ...options, handler: { ...handler, request } })
     },
   })
-  const cluster = new MemoryCluster(world, settingsOf({ isolation: 'sim', members: 1 }), {
+  const cluster = new MemoryCluster(world, librarySettingsOf({ isolation: 'sim', members: 1 }), {
     apiserverNetwork: noting,
   })
   cluster.start()

@@ -3,7 +3,7 @@ import { Backoff } from '../../lib/platform/timeouts/liveness.ts'
 import { pollingClock } from '../../lib/platform/clock.ts'
 import { copyIdOf } from '../host/ownership.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
-import type { Problem } from '../../lib/component/problem.ts'
+import type { ReportedProblem } from '../../lib/component/problem.ts'
 import { fileTimestamp } from '../state/store/member-data.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
 import type { ProcessResult } from '../../lib/platform/processes.ts'
@@ -45,7 +45,7 @@ export function scheduleBackups(managed: ManagedCluster): void {
   // A backup costs the store disk space and time, so a failed one is repeated less and less often.
   const backoff = new Backoff({ baseMs: checkMs, maxMs: Math.min(schedule.everyMs, pauseMaxMs) })
   let failure: { readonly error: unknown; readonly untilMs: number } | undefined
-  const onFailure: Problem = {
+  const onFailure: ReportedProblem = {
     code: 'backup-failed',
     severity: 'warning',
     message: 'the scheduled backup failed',

@@ -5,7 +5,7 @@ import { type ClusterFile, clusterPaths, isWorker, type MachineRole } from '../d
 import { replan } from '../definition/cluster-plan.ts'
 import { writeConfiguration } from '../definition/configuration.ts'
 import { mallocEnvironment } from '../definition/memory-settings.ts'
-import { lockDirectory, nameAt, prepareDirectory } from '../state/directory/directory.ts'
+import { lockClusterDirectory, nameAt, prepareDirectory } from '../state/directory/directory.ts'
 import { ensureSampleImages } from '../images/image-directory.ts'
 import type { FoundCluster } from '../state/directory/location.ts'
 import type { Shell } from '../host/shell.ts'
@@ -29,12 +29,12 @@ import { newToken } from '../state/directory/control-file.ts'
 import { lastFailure, rotateLogs } from '../supervisor/log-files.ts'
 import { resumeInBackground, startMaintenance } from './maintenance.ts'
 import { defineCluster, type PreflightOptions } from './preflight.ts'
-import { awaitReady, type Readiness } from '../supervisor/readiness.ts'
+import { awaitReady, type ClusterReadiness } from '../supervisor/readiness.ts'
 import { openServices, type Services, type ServicesOptions } from './services.ts'
 import { Supervisor } from '../supervisor/supervisor.ts'
 
 /** A finished step. */
-export interface Step {
+export interface StartupStep {
   readonly name: string
   readonly detail: string
   readonly ms: number
@@ -51,14 +51,14 @@ export interface BringUpOptions extends PreflightOptions, Omit<ServicesOptions, 
   readonly stepTimeoutMs?: number | undefined
   /** A watchdog will adopt the processes if this supervisor dies. */
   readonly hasWatchdog?: boolean | undefined
-  readonly onStep: (step: Step) => void
+  readonly onStep: (step: StartupStep) => void
 }
 
 export interface RunningCluster extends Services {
   readonly cluster: ClusterFile
   readonly dir: string
   readonly supervisor: Supervisor
-  readonly readiness: Readiness
+  readonly readiness: ClusterReadiness
   /** At the end of startup. */
   readonly status: ClusterStatus
   readonly readyMs: number
@@ -78,7 +78,10 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
   const { platform, dir, signal } = options
   const startMs = platform.clock.monotonicMs()
   prepareDirectory(platform.files, dir)
-  const lock = lockDirectory(platform, { dir, name: nameAt(platform.files, dir) ?? options.requested.name })
+  const lock = lockClusterDirectory(platform, {
+    dir,
+    name: nameAt(platform.files, dir) ?? options.requested.name,
+  })
   let managed: ManagedCluster | undefined
   let services: Services | undefined
   let network: RunningNetwork | undefined
@@ -152,7 +155,7 @@ async function joinCommandsOf(
 
 export async function summarize(
   managed: ManagedCluster,
-  readiness: Readiness,
+  readiness: ClusterReadiness,
   startMs: number,
 ): Promise<Omit<RunningCluster, keyof Services>> {
   const { platform, cluster, dir, supervisor } = managed

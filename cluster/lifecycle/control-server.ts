@@ -26,8 +26,8 @@ import { portBlockSize } from '../definition/cluster-plan.ts'
 import { CliError, errorObject, exitCodes } from '../../lib/component/cli-error.ts'
 import { diskError } from '../host/messages/disk-errors.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
-import { refusalOf } from '../supervisor/control-guard.ts'
-import { act, actOnAll, partition } from '../supervisor/fault-commands.ts'
+import { controlRefusalOf } from '../supervisor/control-guard.ts'
+import { runFaultCommand, actOnAll, runPartitionCommand } from '../supervisor/fault-commands.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 import { parseAct, parseFaults, parseGroups, readJson } from '../supervisor/control-requests.ts'
 import { encodeChange } from '../supervisor/wire-fault.ts'
@@ -59,7 +59,7 @@ export async function listenControl(options: ControlOptions, port = 0): Promise<
 }
 
 async function guarded(options: ControlOptions, request: HttpRequest): Promise<HttpResponse> {
-  const refusal = refusalOf(request, options)
+  const refusal = controlRefusalOf(request, options)
   if (refusal !== undefined) return jsonResponse(refusal.status, { message: refusal.message })
   try {
     return await route(options, request).catch(rethrowRefusal)
@@ -83,7 +83,7 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
       return jsonResponse(200, await options.supervisor.status())
     case 'POST /act': {
       const { action, target } = parseAct(await readJson(request))
-      return jsonResponse(200, await act(options.supervisor, action, target))
+      return jsonResponse(200, await runFaultCommand(options.supervisor, action, target))
     }
     case 'POST /act-on-all': {
       const acts = [await readJson(request)].flat().map(parseAct)
@@ -100,7 +100,10 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
       return jsonResponse(200, ended.map(encodeChange))
     }
     case 'POST /partition':
-      return jsonResponse(200, await partition(options.supervisor, parseGroups(await readJson(request))))
+      return jsonResponse(
+        200,
+        await runPartitionCommand(options.supervisor, parseGroups(await readJson(request))),
+      )
     case 'POST /impair':
       return jsonResponse(200, await options.supervisor.faults.impair(await readJson(request)))
     case 'POST /clear':

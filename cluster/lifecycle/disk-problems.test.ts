@@ -1,9 +1,9 @@
 import t from 'tap'
-import type { Space } from '../../lib/platform/node/free-space.ts'
+import type { FreeSpace } from '../../lib/platform/node/free-space.ts'
 import { diskProblems } from './disk-problems.ts'
 
 const well = { device: 1, freeBytes: 2 ** 31, freeInodes: 10_000 }
-const problemsOf = (spaces: Record<string, Space | undefined>) =>
+const problemsOf = (spaces: Record<string, FreeSpace | undefined>) =>
   diskProblems((path) => spaces[path], Object.keys(spaces)).map(
     ({ code, fixes }) => `${code}: ${fixes[0]?.command}`,
   )

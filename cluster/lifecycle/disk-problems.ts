@@ -1,7 +1,7 @@
 /** Whether the file systems of a cluster's directories can take writes. Each may be a disk of its own. */
-import type { Space } from '../../lib/platform/node/free-space.ts'
+import type { FreeSpace } from '../../lib/platform/node/free-space.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
-import type { Problem } from '../../lib/component/problem.ts'
+import type { ReportedProblem } from '../../lib/component/problem.ts'
 
 /** The store refuses writes below this reserve. */
 const fullBytes = 64 * 1024 * 1024
@@ -10,10 +10,10 @@ const lowBytes = 512 * 1024 * 1024
 const fewInodes = 200
 
 export function diskProblems(
-  spaceAt: (path: string) => Space | undefined,
+  spaceAt: (path: string) => FreeSpace | undefined,
   directories: readonly string[],
-): readonly Problem[] {
-  const byDevice = new Map<number | undefined, readonly Problem[]>()
+): readonly ReportedProblem[] {
+  const byDevice = new Map<number | undefined, readonly ReportedProblem[]>()
   for (const directory of directories) {
     const space = spaceAt(directory)
     // One mount of a device can be read-only while another is not.
@@ -24,8 +24,13 @@ export function diskProblems(
   return [...byDevice.values()].flat()
 }
 
-function problemsOf(space: Space | undefined, path: string): readonly Problem[] {
-  const problem = (code: string, message: string, command: string, why: string): readonly Problem[] => [
+function problemsOf(space: FreeSpace | undefined, path: string): readonly ReportedProblem[] {
+  const problem = (
+    code: string,
+    message: string,
+    command: string,
+    why: string,
+  ): readonly ReportedProblem[] => [
     { code, severity: code === 'disk-low' ? 'warning' : 'error', message, fixes: [{ command, why }] },
   ]
   const repair = 'find the reason; then repair the file system and mount it again'

@@ -3,7 +3,7 @@
  * failure, and `skedia kill leader --power-off` should show that one. Nothing keeps them together later.
  */
 import { type Clock, sleep } from '../../lib/platform/clock.ts'
-import { numberOf, type ProcessSpec } from '../definition/cluster-file.ts'
+import { processNumberOf, type ProcessSpec } from '../definition/cluster-file.ts'
 import { memberStatusOf } from '../supervisor/observation.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 
@@ -36,8 +36,8 @@ export async function startCandidates(
   const leader = await poll(async () =>
     (await supervisor.observe(['store'])).find((one) => memberStatusOf(one)?.role === 'leader'),
   )
-  const number = leader && numberOf(leader.view.name)
-  await supervisor.start((spec) => isCandidate(spec) && numberOf(spec.name) === number)
+  const number = leader && processNumberOf(leader.view.name)
+  await supervisor.start((spec) => isCandidate(spec) && processNumberOf(spec.name) === number)
   await poll(async () => {
     const candidates = await supervisor.observe(candidateKinds)
     return candidates.filter(({ health }) => health?.leading).length === candidateKinds.length

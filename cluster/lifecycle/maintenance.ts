@@ -6,9 +6,9 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { scheduleBackups } from './backup-schedule.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
-import type { Problem } from '../../lib/component/problem.ts'
-import { type Change, isChange, subjectOf, titleOf } from '../state/directory/intent.ts'
-import { type Entry, newEntry } from '../state/directory/journal.ts'
+import type { ReportedProblem } from '../../lib/component/problem.ts'
+import { type ChangeIntent, isChange, intentSubjectOf, intentTitleOf } from '../state/directory/intent.ts'
+import { type JournalEntry, newEntry } from '../state/directory/journal.ts'
 import type { ManagedCluster } from '../operations/managed-cluster.ts'
 import { isWorker } from '../definition/cluster-file.ts'
 import { hasFinished, isUnfinished, type RotationGoal } from '../definition/rotation-goal.ts'
@@ -47,7 +47,7 @@ export function resumeInBackground(managed: ManagedCluster): void {
     ...interruptionOf(managed),
     ...rotationProblems(managed),
   ])
-  const onFailure = (): Problem => {
+  const onFailure = (): ReportedProblem => {
     const kinds = journal.entries().map(({ intent }) => intent.kind)
     const code = kinds.includes('member add')
       ? 'member-join-failed'
@@ -82,7 +82,7 @@ export function resumeInBackground(managed: ManagedCluster): void {
 /** Starts when the cluster is ready. */
 export function startMaintenance(managed: ManagedCluster): void {
   const { platform, paths } = managed
-  const warning = (code: string, message: string, command: string): Problem => ({
+  const warning = (code: string, message: string, command: string): ReportedProblem => ({
     code,
     severity: 'warning',
     message,
@@ -113,10 +113,13 @@ export function startMaintenance(managed: ManagedCluster): void {
 }
 
 /** The operations that the cluster's state calls for. A renewal includes any that is in the journal. */
-function dueChanges(managed: ManagedCluster, faults: readonly CertificateFault[]): readonly Entry<Change>[] {
+function dueChanges(
+  managed: ManagedCluster,
+  faults: readonly CertificateFault[],
+): readonly JournalEntry<ChangeIntent>[] {
   const pending = managed.journal.entries().map(({ intent }) => intent)
   const name = managed.cluster.membership?.joining
-  const due: Change[] = []
+  const due: ChangeIntent[] = []
   if (faults.length > 0) {
     const earlier = pending
       .filter((intent) => intent.kind === 'certificate renewal')
@@ -124,7 +127,7 @@ function dueChanges(managed: ManagedCluster, faults: readonly CertificateFault[]
     const users = [...new Set([...usersOf(managed, faults), ...earlier])]
     due.push({ kind: 'certificate renewal', users, isUrgent: faults.some(isInvalid) })
   }
-  if (name && !pending.some((intent) => subjectOf(intent) === name))
+  if (name && !pending.some((intent) => intentSubjectOf(intent) === name))
     due.push({ kind: 'member add', name, aside: newAsidePath(managed) })
   const rotation = unfinishedRotationOf(managed)
   if (rotation && !pending.some(({ kind }) => kind === 'rotation'))
@@ -133,7 +136,7 @@ function dueChanges(managed: ManagedCluster, faults: readonly CertificateFault[]
 }
 
 /** The warning that `status` shows instead of reporting each process that a recovery or upgrade stops. */
-function interruptionOf({ journal }: ManagedCluster): readonly Problem[] {
+function interruptionOf({ journal }: ManagedCluster): readonly ReportedProblem[] {
   const fixes = [{ command: 'skedia status', why: 'in a few seconds' }]
   return journal
     .entries()
@@ -141,7 +144,7 @@ function interruptionOf({ journal }: ManagedCluster): readonly Problem[] {
     .map(({ intent }) => ({
       code: 'operation-unfinished',
       severity: 'warning',
-      message: `skedia ${titleOf(intent)} is in progress`,
+      message: `skedia ${intentTitleOf(intent)} is in progress`,
       fixes,
     }))
 }
@@ -154,14 +157,14 @@ function unfinishedRotationOf({ platform, dir, cluster }: ManagedCluster): Rotat
   return announced ?? (isUnfinished(own) ? own : undefined)
 }
 
-function rotationProblems(managed: ManagedCluster): readonly Problem[] {
+function rotationProblems(managed: ManagedCluster): readonly ReportedProblem[] {
   if (unfinishedRotationOf(managed) === undefined) return []
   const message = 'skedia rotate is in progress, and the old keys still work'
   const fixes = [{ command: 'skedia status', why: 'in a minute' }]
   return [{ code: 'operation-unfinished', severity: 'warning', message, fixes }]
 }
 
-function certificateProblems(faults: readonly CertificateFault[]): readonly Problem[] {
+function certificateProblems(faults: readonly CertificateFault[]): readonly ReportedProblem[] {
   const [first, ...others] = faults.filter(isInvalid)
   if (first === undefined) return []
   const message = `the certificate ${first.name}.crt is ${first.reason}${others.length > 0 ? ` (and ${others.length} more)` : ''}`

@@ -4,7 +4,7 @@ import { backoffs } from '../../lib/platform/timeouts/liveness.ts'
 import { adoptProcess } from '../../lib/platform/node/process-table.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { raisedSettings } from '../options/settings.ts'
-import { lockDirectory } from '../state/directory/directory.ts'
+import { lockClusterDirectory } from '../state/directory/directory.ts'
 import { findCluster } from '../state/directory/location.ts'
 import { openStoreOf } from '../state/store/open-store.ts'
 import { CliError, describeError } from '../../lib/component/cli-error.ts'
@@ -77,7 +77,7 @@ export async function succeed(given: BringUpOptions, predecessor: Predecessor): 
     return bringUp(options)
   }
   const { cluster } = findCluster(shell, platform.files, { dir })
-  const lock = lockDirectory(platform, { dir, name: cluster.name })
+  const lock = lockClusterDirectory(platform, { dir, name: cluster.name })
   const standby = { ...options, isStandby: true }
   const network = await startClusterNetwork(standby, cluster)
   const managed = new ManagedCluster(options, supervisorOf(standby, cluster, network))
@@ -173,7 +173,7 @@ async function assumeServices(
   let reported: string | undefined
   for (;;) {
     try {
-      lock ??= lockDirectory(platform, { dir, name: managed.cluster.name })
+      lock ??= lockClusterDirectory(platform, { dir, name: managed.cluster.name })
       await standby.prepare?.()
       if (managed.cluster.runtime.rootless && network === standby.network)
         network = await startClusterNetwork(options, managed.cluster)

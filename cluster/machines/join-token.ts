@@ -15,13 +15,13 @@ import {
   type ClusterFile,
   clusterPaths,
   type MachineRole,
-  type Registry,
+  type MachineRegistry,
   storeTokenOf,
   type TokenRecord,
 } from '../definition/cluster-file.ts'
 import { machineApiPort } from '../definition/cluster-plan.ts'
 import type { FoundCluster } from '../state/directory/location.ts'
-import { digestOf } from '../definition/machine-list.ts'
+import { hexDigestOf } from '../definition/machine-list.ts'
 
 type TokenPlatform = Pick<Platform, 'crypto' | 'files' | 'clock'>
 
@@ -43,7 +43,7 @@ export function createJoinToken(
   // Two tokens with the same claims would be one token, which may have been revoked.
   for (let expiry = Math.floor((platform.clock.wallMs() + ttlMs) / 1000); ; expiry += 1) {
     const token = signed(platform, found, `${role}.${expiry}.${pin}`)
-    const { id } = recordOf(platform.crypto, token)
+    const { id } = tokenRecordOf(platform.crypto, token)
     if (!found.cluster.registry?.tokens?.some((record) => record.id === id)) return token
   }
 }
@@ -53,13 +53,17 @@ export function joinCommand({ machine, basePort }: ClusterFile, token: string): 
   return `skedia join ${machine?.address}:${machineApiPort(basePort)} --token ${token}`
 }
 
-export function recordOf(crypto: Crypto, token: string): TokenRecord {
+export function tokenRecordOf(crypto: Crypto, token: string): TokenRecord {
   const { role, expiresMs } = parseJoinToken(token)
-  return { id: digestOf(crypto, token).slice(0, 8), role, expiresMs }
+  return { id: hexDigestOf(crypto, token).slice(0, 8), role, expiresMs }
 }
 
 /** Adds or replaces records, and forgets expired ones. Pure. */
-export function withTokens(registry: Registry, records: readonly TokenRecord[], nowMs: number): Registry {
+export function withTokens(
+  registry: MachineRegistry,
+  records: readonly TokenRecord[],
+  nowMs: number,
+): MachineRegistry {
   const others = (registry.tokens ?? []).filter(({ id }) => !records.some((record) => record.id === id))
   // A machine with a slow clock accepts a token for longer.
   const tokens = [...others, ...records].filter(({ expiresMs }) => expiresMs + defaultTokenTtlMs > nowMs)
@@ -67,7 +71,7 @@ export function withTokens(registry: Registry, records: readonly TokenRecord[], 
 }
 
 /** @throws CliError E_JOIN */
-export function requireUnrevoked(registry: Registry, { id }: TokenRecord): void {
+export function requireUnrevoked(registry: MachineRegistry, { id }: TokenRecord): void {
   if (registry.tokens?.some((record) => record.id === id && record.isRevoked))
     throw tokenError('it was revoked')
 }
@@ -85,7 +89,7 @@ export function verifyJoinToken(platform: TokenPlatform, found: FoundCluster, te
   const { role, expiresMs } = parseJoinToken(text)
   const expected = signed(platform, found, text.slice(0, text.lastIndexOf('.')))
   // Comparing digests prevents a timing attack.
-  if (digestOf(platform.crypto, text) !== digestOf(platform.crypto, expected))
+  if (hexDigestOf(platform.crypto, text) !== hexDigestOf(platform.crypto, expected))
     throw tokenError('this cluster did not issue it')
   if (platform.clock.wallMs() >= expiresMs) throw tokenError(`it expired at ${formatTime(expiresMs)}`)
   return role
@@ -93,7 +97,7 @@ export function verifyJoinToken(platform: TokenPlatform, found: FoundCluster, te
 
 /** The digest of the CA's public key, which survives a renewal of its certificate. */
 export function pinOf(crypto: Crypto, certificate: string): string {
-  return digestOf(crypto, crypto.publicKeyOf(certificate))
+  return hexDigestOf(crypto, crypto.publicKeyOf(certificate))
 }
 
 /** The key includes the store's token, so a restore or recovery invalidates all join tokens. */

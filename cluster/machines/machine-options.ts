@@ -7,11 +7,11 @@ import {
   type ClusterShape,
   type EtcdEngine,
   type MachineRole,
-  numberOf,
+  processNumberOf,
   type RuntimeChoice,
 } from '../definition/cluster-file.ts'
 import type { PlanOptions } from '../definition/cluster-plan.ts'
-import { digestOf, withMachine } from '../definition/machine-list.ts'
+import { hexDigestOf, withMachine } from '../definition/machine-list.ts'
 import { machineSecret } from './machine-client.ts'
 import { mtuAt } from '../network/overlay.ts'
 
@@ -85,14 +85,14 @@ export async function resolveMachine(
     return { machine: { ...machine, address }, registry, shape }
   }
   const extra = existing?.processes.find(
-    ({ name }) => (isMember(name) || processKindOf(name) === 'kubelet') && numberOf(name) !== 1,
+    ({ name }) => (isMember(name) || processKindOf(name) === 'kubelet') && processNumberOf(name) !== 1,
   )
   if (extra)
     throw refusal(
       'the first machine can keep only m1 and n1',
       `skedia ${extra.kind === 'store' ? 'member' : 'node'} remove ${extra.name}`,
     )
-  const secretDigest = digestOf(platform.crypto, machineSecret(platform, dir))
+  const secretDigest = hexDigestOf(platform.crypto, machineSecret(platform, dir))
   const registry = withMachine(
     { version: 0, lastNumber: 0, machines: [] },
     { role: 'control-plane', address, secretDigest, nodeName },

@@ -2,7 +2,7 @@ import t from 'tap'
 import { trusted } from '../../lib/api/meta/json.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import type { ClusterFile, MachineRecord } from '../definition/cluster-file.ts'
-import type { Observation } from '../supervisor/observation.ts'
+import type { ProcessObservation } from '../supervisor/observation.ts'
 import { Reports } from './reports.ts'
 
 const machineOf = (number: number) =>
@@ -43,7 +43,7 @@ void t.test('a broken link between two other machines is reported once both have
   reports.receive(rival, {
     ...report,
     unheard: [3],
-    observations: [trusted<Observation>({ view: { name: 'm2' } })],
+    observations: [trusted<ProcessObservation>({ view: { name: 'm2' } })],
   })
   reports.receive(other, report)
   t.same(problems(), [])

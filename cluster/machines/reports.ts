@@ -10,8 +10,8 @@ import {
   type ProcessKind,
 } from '../definition/cluster-file.ts'
 import type { EtcdEndpointView } from '../state/store/etcd-engine.ts'
-import type { Problem } from '../../lib/component/problem.ts'
-import type { Observation } from '../supervisor/observation.ts'
+import type { ReportedProblem } from '../../lib/component/problem.ts'
+import type { ProcessObservation } from '../supervisor/observation.ts'
 import type { RemoteState } from '../supervisor/remote-machines.ts'
 import { clockSkewProblems, impairmentProblem } from '../supervisor/status-problems.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
@@ -34,8 +34,8 @@ export interface MachineReport {
   readonly registryVersion: number
   readonly wallMs: number
   readonly monotonicMs: number
-  readonly observations: readonly Observation[]
-  readonly problems: readonly Problem[]
+  readonly observations: readonly ProcessObservation[]
+  readonly problems: readonly ReportedProblem[]
   readonly etcd?: readonly EtcdEndpointView[] | undefined
   /** The sender's clock minus the receiver's, as the sender measured it in the previous exchange. */
   readonly offsetMs?: number | undefined
@@ -144,7 +144,7 @@ export class Reports {
     )
   }
 
-  #observationsOf(peer: MachineRecord, hasMembers: boolean): readonly Observation[] {
+  #observationsOf(peer: MachineRecord, hasMembers: boolean): readonly ProcessObservation[] {
     const report = this.of(peer)
     if (report === undefined)
       return hasMembers && peer.role === 'control-plane'
@@ -173,9 +173,9 @@ function problemsOf(
   cluster: ClusterFile,
   peer: MachineRecord,
   report: MachineReport | undefined,
-): readonly Problem[] {
+): readonly ReportedProblem[] {
   const { address } = peer
-  const warning = (code: string, text: string, fix: Fix): Problem => ({
+  const warning = (code: string, text: string, fix: Fix): ReportedProblem => ({
     code,
     severity: 'warning',
     message: `machine ${address} ${text}`,
@@ -204,7 +204,7 @@ function problemsOf(
   ]
 }
 
-function linkProblem(one: MachineRecord, other: MachineRecord): Problem {
+function linkProblem(one: MachineRecord, other: MachineRecord): ReportedProblem {
   return {
     code: 'machine-unreachable',
     severity: 'warning',
@@ -215,7 +215,7 @@ function linkProblem(one: MachineRecord, other: MachineRecord): Problem {
   }
 }
 
-function unreachableProblem(cluster: ClusterFile, { address, number, role }: MachineRecord): Problem {
+function unreachableProblem(cluster: ClusterFile, { address, number, role }: MachineRecord): ReportedProblem {
   const isJoining = cluster.registry?.joining?.includes(number)
   const remove = { command: `skedia machine remove ${address}`, why: 'if it is permanently lost' }
   const known = controlPlaneOf(cluster).map((one) => one.address)
@@ -251,7 +251,7 @@ function restrictToWorker({ number }: MachineRecord, report: MachineReport): Mac
     ['p', 'proxy'],
   ] as const
   const observations = processes
-    .map(([letter, kind]): Observation | undefined => {
+    .map(([letter, kind]): ProcessObservation | undefined => {
       const name = `${letter}${number}`
       const { view, health } = report.observations.find((one) => one.view.name === name) ?? {}
       if (view === undefined) return undefined

@@ -6,14 +6,14 @@ import type { Platform } from '../../lib/platform/platform.ts'
 import { StoreError } from '../../store/client/index.ts'
 import {
   type MachineRole,
-  type Registry,
+  type MachineRegistry,
   type TokenRecord,
   toClusterFile,
 } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../state/directory/location.ts'
 import { openStoreOf } from '../state/store/open-store.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
-import { createJoinToken, joinCommand, recordOf, withTokens } from './join-token.ts'
+import { createJoinToken, joinCommand, tokenRecordOf, withTokens } from './join-token.ts'
 import { removedError, updateRegistry } from '../definition/machine-list.ts'
 
 export interface IssuedToken {
@@ -34,9 +34,9 @@ export async function issueToken(
 ): Promise<IssuedToken> {
   const { cluster, dir } = requireMachines(found)
   let token = createJoinToken(platform, found, role, ttlMs)
-  const record = (registry: Registry): Registry => {
+  const record = (registry: MachineRegistry): MachineRegistry => {
     token = createJoinToken(platform, { cluster: toClusterFile({ ...cluster, registry }), dir }, role, ttlMs)
-    return withTokens(registry, [recordOf(platform.crypto, token)], platform.clock.wallMs())
+    return withTokens(registry, [tokenRecordOf(platform.crypto, token)], platform.clock.wallMs())
   }
   const isListed = isRunning && (await change(platform, found, record).then(Boolean, () => false))
   return { command: joinCommand(cluster, token), isListed }
@@ -50,7 +50,7 @@ export async function listTokens(platform: Platform, found: FoundCluster): Promi
 
 /** `target` is a token or its id. Returns the id. @throws CliError */
 export async function revokeToken(platform: Platform, found: FoundCluster, target: string): Promise<string> {
-  const given = target.includes('.') ? recordOf(platform.crypto, target) : undefined
+  const given = target.includes('.') ? tokenRecordOf(platform.crypto, target) : undefined
   await change(platform, requireMachines(found), (registry) => {
     const record = given ?? registry.tokens?.find(({ id }) => id === target)
     if (record) return withTokens(registry, [{ ...record, isRevoked: true }], platform.clock.wallMs())
@@ -66,8 +66,8 @@ export async function revokeToken(platform: Platform, found: FoundCluster, targe
 async function change(
   platform: Platform,
   found: FoundCluster,
-  apply: (registry: Registry) => Registry,
-): Promise<Registry> {
+  apply: (registry: MachineRegistry) => MachineRegistry,
+): Promise<MachineRegistry> {
   const store = openStoreOf(platform, found)
   try {
     return await updateRegistry(platform.crypto, store, found.cluster, { change: apply })

@@ -11,8 +11,8 @@ import {
   type TargetedFault,
   targetsIn,
 } from '../../lib/faults/active/active-fault.ts'
-import type { Outcome, Outcomes, WatchedFault } from '../../lib/faults/active/active-faults.ts'
-import { type FaultTarget, uidOf } from '../../lib/faults/active/fault-target.ts'
+import type { InjectionOutcome, Outcomes, WatchedFault } from '../../lib/faults/active/active-faults.ts'
+import { type FaultTarget, targetUidOf } from '../../lib/faults/active/fault-target.ts'
 import {
   assertAllHandled,
   type WantedNetwork,
@@ -38,7 +38,7 @@ import { mountInfoPath, unmountUnder } from '../../lib/platform/host/mounts.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import { layoutOf } from '../definition/machines.ts'
+import { processLayoutOf } from '../definition/machines.ts'
 import type { FoundCluster } from '../state/directory/location.ts'
 import { runTool } from '../host/network-tools.ts'
 import { findVirtualHost, insideVirtualHost } from './rootless/virtual-host.ts'
@@ -151,7 +151,7 @@ export class KernelFaults {
   /** See `FaultDriver.applyOnce`. */
   async applyOnce(begun: readonly TargetedFault[]): Promise<Outcomes> {
     const killed: LocatedPod[] = []
-    const outcomeOf = async ({ kind, target }: TargetedFault): Promise<Outcome | 'hit nothing'> => {
+    const outcomeOf = async ({ kind, target }: TargetedFault): Promise<InjectionOutcome | 'hit nothing'> => {
       switch (kind) {
         case 'kill': {
           if (target.kind !== 'pod') return {}
@@ -180,7 +180,7 @@ export class KernelFaults {
           return unreachable(kind)
       }
     }
-    const outcomes = new Map<number, Outcome | 'hit nothing'>()
+    const outcomes = new Map<number, InjectionOutcome | 'hit nothing'>()
     for (const fault of begun) outcomes.set(fault.id, await outcomeOf(fault))
     const held = begun
       .filter((fault) => fault.kind === 'kill' && !isInstant(fault))
@@ -224,7 +224,7 @@ export class KernelFaults {
     const targets = targetsIn(fault)
     if (!targets.some(isInKernel)) return undefined
     return watchKernel(fault, {
-      layout: layoutOf(this.#found.cluster),
+      layout: processLayoutOf(this.#found.cluster),
       packets: this.#packets,
       volumes: this.#volumes,
       cpuTicks: () => cpuTicksOf(this.#host, this.#podsUnder(targets)),
@@ -334,7 +334,7 @@ export class KernelFaults {
 
   /** Only for those of the targets that are pods. */
   #containersOf(targets: readonly FaultTarget[]): readonly StoredContainer[] {
-    const uids = targets.map(uidOf).filter(isDefined)
+    const uids = targets.map(targetUidOf).filter(isDefined)
     if (uids.length === 0) return []
     return this.#nodes().flatMap(({ node }) => readContainersOf(this.#host.files, this.#rootOf(node), uids))
   }

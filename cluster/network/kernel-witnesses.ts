@@ -1,6 +1,6 @@
 /** Observes whether a fault of real nodes, pods or volumes had its effect. See `lib/faults/witness.ts`. */
 import type { WatchedFault } from '../../lib/faults/active/active-faults.ts'
-import { type Layout, uidOf } from '../../lib/faults/active/fault-target.ts'
+import { type ProcessLayout, targetUidOf } from '../../lib/faults/active/fault-target.ts'
 import { sidesOf } from '../../lib/faults/active/partition.ts'
 import { downReport, type FaultWatch, frozenReport, reportOf } from '../../lib/faults/witness.ts'
 import { unreachable } from '../../lib/platform/assert.ts'
@@ -10,7 +10,7 @@ import type { VolumeFaults } from './volume-faults.ts'
 
 /** What the kernel shows of the target of one fault. */
 interface KernelObserver {
-  readonly layout: Layout
+  readonly layout: ProcessLayout
   readonly packets: PacketFaults
   readonly volumes: VolumeFaults
   /** By pid, for all processes of the target's pods. */
@@ -27,7 +27,7 @@ export function watchKernel(fault: WatchedFault, kernel: KernelObserver): FaultW
   if (fault.kind === 'partition')
     return watchPackets(kernel, partitionCounter(sidesOf(kernel.layout, fault.groups)), 'dropped')
   const { kind, target } = fault
-  const link = 'node' in target ? target.node : `${uidOf(target)}`
+  const link = 'node' in target ? target.node : `${targetUidOf(target)}`
   switch (kind) {
     case 'kill':
     case 'power-off':

@@ -6,7 +6,7 @@ import { namesPods, type WantedNetwork } from '../../lib/faults/active/wanted-st
 import type { Platform } from '../../lib/platform/platform.ts'
 import { clusterPaths, type NodeNetworkSpec } from '../definition/cluster-file.ts'
 import type { FoundCluster } from '../state/directory/location.ts'
-import { type Command, runTool, tryTool } from '../host/network-tools.ts'
+import { type ToolCommand, runTool, tryTool } from '../host/network-tools.ts'
 import { findVirtualHost } from './rootless/virtual-host.ts'
 import {
   countsIn,
@@ -159,7 +159,7 @@ export class PacketFaults {
     } catch (error) {
       // Either the kernel has no egress hook, or a pod's link was deleted after it had been listed. Test for
       // the hook, and try again.
-      const check: Command = ['unshare', '--net', 'nft', egressTable('{ lo }')]
+      const check: ToolCommand = ['unshare', '--net', 'nft', egressTable('{ lo }')]
       this.#hasEgressHook = (await tryTool(this.#host, check)) !== undefined
       await write()
       if (!this.#hasEgressHook)
@@ -171,7 +171,7 @@ export class PacketFaults {
   }
 }
 
-function entering(spec: NodeNetworkSpec): Command {
+function entering(spec: NodeNetworkSpec): ToolCommand {
   return ['nsenter', `--net=${namespaceOf(spec)}`]
 }
 

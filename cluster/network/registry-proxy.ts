@@ -4,7 +4,7 @@
  */
 import type { Address, Listener } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { isLoopback } from '../../lib/platform/host/resolver-file.ts'
+import { isLoopbackAddress } from '../../lib/platform/host/resolver-file.ts'
 import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import type { ClusterNetwork } from '../definition/cluster-file.ts'
 import type { Shell } from '../host/shell.ts'
@@ -32,7 +32,7 @@ export async function proxyEnvironment(
     if (!URL.canParse(text)) continue
     const url = new URL(text)
     const host = url.hostname.replace(/^\[|\]$/g, '')
-    if (host !== 'localhost' && !isLoopback(host)) continue
+    if (host !== 'localhost' && !isLoopbackAddress(host)) continue
     const port = Number(url.port || (url.protocol === 'https:' ? 443 : 80))
     url.host = `${bridgeAddress}:${await expose({ host, port })}`
     variables[name] = url.href

@@ -11,7 +11,7 @@ import { apiserversMax, metricsRelayPortOf } from '../definition/cluster-plan.ts
 import { v8Flags } from '../definition/memory-settings.ts'
 import { aliasChains } from './apiserver-aliases.ts'
 import { ownPortsOf, tableReplacement, uplinkOf } from './network-plan.ts'
-import { type Command, runIpBatch, runTool } from '../host/network-tools.ts'
+import { type ToolCommand, runIpBatch, runTool } from '../host/network-tools.ts'
 import { ensureNodeNetwork } from './node-network.ts'
 import type { Shell } from '../host/shell.ts'
 import { SupervisedProcess } from '../host/supervised-process.ts'
@@ -114,7 +114,7 @@ function uplinkRules(network: ClusterNetwork, uplink: string, basePort: number):
 function supervise(
   { platform, shell, dir, onNote }: NetworkOptions,
   name: string,
-  [command, ...args]: Command,
+  [command, ...args]: ToolCommand,
 ): SupervisedProcess {
   const logFile = `${clusterPaths(dir).logs}/${name}.log`
   const inherited = Object.entries(shell.env).map(([key, value = '']) => [key, value])

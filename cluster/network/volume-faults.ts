@@ -6,7 +6,7 @@ import { defined } from '../../lib/platform/assert.ts'
 import type { LoopDisk, LoopDiskHost } from '../../lib/platform/host/loop-disk.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import { layoutOf } from '../definition/machines.ts'
+import { processLayoutOf } from '../definition/machines.ts'
 import type { FoundCluster } from '../state/directory/location.ts'
 
 /** Each method can throw ProcessError and FilesError. */
@@ -61,7 +61,7 @@ export class VolumeFaults {
       .map((one) => claimOf(one))
     if (kind === 'power-cut' && directories.length > 0)
       parts.push(`syncing was not tested for the directories ${directories.join(', ')}`)
-    const member = processesOf(layoutOf(this.#found.cluster), owner).find(isMember)
+    const member = processesOf(processLayoutOf(this.#found.cluster), owner).find(isMember)
     if (member) parts.push(`the files of the store member ${member} were not affected`)
     return parts.join('; ')
   }

@@ -4,7 +4,7 @@
  * staleness keeps growing.
  */
 import { leases } from '../../lib/api/coordination/lease.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 import type { ApiserverCache } from '../dashboard/index.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import { prefixEnd, type StoreClient } from '../../store/client/index.ts'
@@ -15,7 +15,7 @@ const timeoutMs = 1_000
 
 interface ProbedApiserver {
   readonly apiserver: string
-  readonly api: ApiClient
+  readonly api: ComponentClient
   readonly store: StoreClient
 }
 

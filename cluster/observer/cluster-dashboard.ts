@@ -3,7 +3,7 @@
  * connects.
  */
 import { createApiClient } from '../../lib/client/index.ts'
-import { createDashboard, type Dashboard, type Subject } from '../dashboard/index.ts'
+import { createDashboard, type Dashboard, type DashboardSource } from '../dashboard/index.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { createEtcdClient, type StoreClient } from '../../store/client/index.ts'
 import {
@@ -17,8 +17,8 @@ import { openEtcdEngine } from '../state/store/etcd-engine.ts'
 import { openStoreOf } from '../state/store/open-store.ts'
 import type { FoundCluster } from '../state/directory/location.ts'
 import { renewingIdentity } from '../state/pki/identities.ts'
-import { membersOf } from '../state/store/store-members.ts'
-import { act } from '../supervisor/fault-commands.ts'
+import { memberAddressesOf } from '../state/store/store-members.ts'
+import { runFaultCommand } from '../supervisor/fault-commands.ts'
 import { lastLines, renderLogLine } from '../supervisor/log-files.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
 import { version } from '../version.ts'
@@ -40,7 +40,7 @@ export function clusterDashboard(
   // An external etcd may be shared, so it gets test traffic only on request.
   let isTrafficOn = cluster.etcd === undefined
   const records = new ElectionRecords(platform.files, dir, supervisor)
-  const subject: Subject = {
+  const subject: DashboardSource = {
     trace: () => records.read().trace,
     observe: (publish) => {
       publish({
@@ -66,7 +66,11 @@ export function clusterDashboard(
     },
     executeCommand: async (command) => {
       if ('target' in command || 'links' in command || command.action === 'heal-all')
-        await executeCommand(supervisor.faults, (action, target) => act(supervisor, action, target), command)
+        await executeCommand(
+          supervisor.faults,
+          (action, target) => runFaultCommand(supervisor, action, target),
+          command,
+        )
       else isTrafficOn = command.action === 'traffic-on'
     },
     logOf: (name) => {
@@ -99,7 +103,7 @@ function memberClients(platform: Platform, { cluster, dir }: FoundCluster): Read
     return new Map(etcd.servers.map((url) => [url, openEtcdEngine(platform, { ...etcd, servers: [url] })]))
   const tls = renewingIdentity(platform, dir, 'admin-store', 'store-ca')
   return new Map(
-    membersOf(cluster).map(({ name, client }) => [
+    memberAddressesOf(cluster).map(({ name, client }) => [
       name,
       createEtcdClient(platform, { endpoints: [client], tls }),
     ]),

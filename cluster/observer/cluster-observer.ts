@@ -1,21 +1,21 @@
 /** Observes a cluster for the dashboard: polls its processes, runs the test clients and publishes frames. */
-import { type ApiClient, createInformers, type Informers } from '../../lib/client/index.ts'
+import { type ComponentClient, createInformers, type Informers } from '../../lib/client/index.ts'
 import {
   type Details,
-  type Frame,
+  type DashboardFrame,
   leaderTerm,
   type ObjectRow,
-  ObjectWatch,
-  type Observer,
+  DashboardWatch,
+  type DashboardObserver,
   type StreamEvent,
-  describeChanges,
+  describeFrameChanges,
 } from '../dashboard/index.ts'
 import { sleep, withDeadline } from '../../lib/platform/clock.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { describeFailover } from '../../lib/trace/failovers.ts'
 import { writeEveryMs } from '../../lib/faults/progress/write-probe.ts'
-import { nodeNameOf } from '../definition/node-identity.ts'
+import { nodeNameOfId } from '../definition/node-identity.ts'
 import { CacheProbe } from './cache-probe.ts'
 import type { ConsistencyCheck, StoreClients } from './consistency-check.ts'
 import { FailoverMeter } from './failover-meter.ts'
@@ -25,9 +25,9 @@ import { WriteTraffic } from './write-traffic.ts'
 
 export interface ObserverClients extends StoreClients {
   /** A client that fails over between the apiservers. */
-  readonly api: ApiClient
+  readonly api: ComponentClient
   /** One client per apiserver. */
-  readonly apiservers: ReadonlyMap<string, ApiClient>
+  readonly apiservers: ReadonlyMap<string, ComponentClient>
 }
 
 interface ObserverOptions {
@@ -49,17 +49,17 @@ const restingWriteEveryMs = 1_000
 const restingProbeEveryMs = 10_000
 const detailsTimeoutMs = 5_000
 
-export class ClusterObserver implements Observer {
+export class ClusterObserver implements DashboardObserver {
   readonly #options: ObserverOptions
   readonly #tasks = new TaskGroup((error, name) => this.#reportBug(error, name))
   readonly #status = new StatusReader()
   readonly #informers: Informers
-  readonly #objects: ObjectWatch
+  readonly #objects: DashboardWatch
   readonly #traffic: WriteTraffic
   readonly #failovers: FailoverMeter
   readonly #registers: ConsistencyCheck
   readonly #caches: readonly CacheProbe[]
-  #frame: Frame | undefined
+  #frame: DashboardFrame | undefined
   /** True until the rows of the first nodes and pods have been published. */
   #isLoadingObjects = true
 
@@ -68,7 +68,7 @@ export class ClusterObserver implements Observer {
     const { store } = clients
     this.#options = options
     this.#informers = createInformers(platform, clients.api, this.#tasks)
-    this.#objects = new ObjectWatch(clients.api, this.#informers)
+    this.#objects = new DashboardWatch(clients.api, this.#informers)
     this.#traffic = new WriteTraffic(platform.clock, store)
     this.#failovers = new FailoverMeter(platform.clock, this.#traffic)
     this.#registers = options.check
@@ -146,12 +146,12 @@ export class ClusterObserver implements Observer {
     const leadership = leader === null || term === undefined ? undefined : { leader, term }
     const isTrafficOn = this.#options.isTrafficOn()
     const { version, failovers, trace } = this.#options.records.read()
-    const frame: Frame = {
+    const frame: DashboardFrame = {
       type: 'frame',
       atMs: platform.clock.wallMs(),
       ...seen,
       processes: seen.processes.map((one) =>
-        one.kind === 'kubelet' ? { ...one, node: nodeNameOf(observed.cluster, one.name) } : one,
+        one.kind === 'kubelet' ? { ...one, node: nodeNameOfId(observed.cluster, one.name) } : one,
       ),
       caches: this.#caches.map(({ found }) => found),
       isLoadingObjects: this.#isLoadingObjects,
@@ -171,7 +171,7 @@ export class ClusterObserver implements Observer {
       },
       verdict: this.#registers.verdict,
     }
-    for (const event of [...describeChanges(this.#frame, frame), frame]) publish(event)
+    for (const event of [...describeFrameChanges(this.#frame, frame), frame]) publish(event)
     this.#frame = frame
   }
 

@@ -1,7 +1,7 @@
 /** Maps the dashboard's commands to actions and impairments. */
 import type { FaultCommand } from '../dashboard/index.ts'
-import type { Action } from '../../lib/faults/actions.ts'
-import type { Link } from '../../lib/faults/links.ts'
+import type { ProcessAction } from '../../lib/faults/actions.ts'
+import type { NetworkLink } from '../../lib/faults/links.ts'
 import type { ActiveFaults } from '../../lib/faults/active/active-faults.ts'
 import { partitionedLinks } from '../../lib/faults/active/wanted-state.ts'
 
@@ -9,7 +9,7 @@ import { partitionedLinks } from '../../lib/faults/active/wanted-state.ts'
 const slowDiskDelayMs = 100
 
 /** Carries out an action, and returns the name of what it hit. `heal` also takes the target `all`. */
-export type Act = (action: Action, target: string) => Promise<{ readonly name: string }>
+export type Act = (action: ProcessAction, target: string) => Promise<{ readonly name: string }>
 
 /** @throws CliError, FaultRefused */
 export async function executeCommand(
@@ -59,7 +59,7 @@ export async function executeCommand(
 }
 
 /** The other links of a partition stay cut. */
-async function healLink(faults: ActiveFaults, ends: Link): Promise<void> {
+async function healLink(faults: ActiveFaults, ends: NetworkLink): Promise<void> {
   for (const cut of faults.impairments()) {
     if (cut.kind !== 'cut') continue
     const links = cut.links.filter((link) => !link.every((name) => ends.includes(name)))

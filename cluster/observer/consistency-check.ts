@@ -1,10 +1,10 @@
 /** The live consistency check of the dashboard. The harness implements it; `skedia up` passes it in. */
-import type { Verdict } from '../dashboard/index.ts'
+import type { LiveVerdict } from '../dashboard/index.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 
 export interface ConsistencyCheck {
-  readonly verdict: Verdict
+  readonly verdict: LiveVerdict
   runRound(signal: AbortSignal): Promise<void>
   /** Deletes the keys that the rounds wrote. */
   cleanUp(): Promise<void>

@@ -6,7 +6,7 @@
  * If the supervisor has just injected a fault, the failover starts at that fault. Otherwise it starts at the
  * last acknowledgement before the longest gap. Times are monotonic.
  */
-import type { Failover } from '../dashboard/index.ts'
+import type { ObservedFailover } from '../dashboard/index.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import {
   failoverStatsOf,
@@ -35,7 +35,7 @@ export class FailoverMeter {
   readonly #traffic: WriteTraffic
   #known: (Leadership & { readonly firstSeenMs: number; readonly lastSeenMs: number }) | undefined
   #change: Change | undefined
-  #last: Failover | null = null
+  #last: ObservedFailover | null = null
 
   constructor(clock: Clock, traffic: WriteTraffic) {
     this.#clock = clock
@@ -48,7 +48,7 @@ export class FailoverMeter {
     readonly startMs: number
     readonly lastFaultMs: number | undefined
     readonly isTrafficOn: boolean
-  }): Failover | null {
+  }): ObservedFailover | null {
     const { leadership, startMs, lastFaultMs = -Infinity } = look
     const known = this.#known
     if (known !== undefined && leadership?.term !== known.term) {

@@ -6,7 +6,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import type { Component, Platform } from '../../lib/platform/platform.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
-import { describeFailover, type Failover } from '../../lib/trace/failovers.ts'
+import { describeFailover, type TracedFailover } from '../../lib/trace/failovers.ts'
 import type { Tone } from '../../lib/trace/wording.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
@@ -26,7 +26,7 @@ export function narrate(
     tell('warn', `failovers are no longer reported here: ${messageOf(error)}`),
   )
   const records = new ElectionRecords(files, dir, supervisor)
-  const keyOf = ({ subject, to, term }: Failover): string => `${subject} ${to} ${term}`
+  const keyOf = ({ subject, to, term }: TracedFailover): string => `${subject} ${to} ${term}`
   let told = new Set<string>()
   let leaderlessSinceMs: number | undefined
   let isLost = false

@@ -1,18 +1,18 @@
 /** What the dashboard's observer needs of a cluster. The supervisor and a simulated cluster both have it. */
 import type { ActiveFaults } from '../../lib/faults/active/active-faults.ts'
-import type { Failover } from '../../lib/trace/failovers.ts'
+import type { TracedFailover } from '../../lib/trace/failovers.ts'
 import type { Trace } from '../../lib/trace/trace.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import type { ClusterStatus } from '../supervisor/cluster-status.ts'
-import type { Observation } from '../supervisor/observation.ts'
+import type { ProcessObservation } from '../supervisor/observation.ts'
 
 export interface ObservedCluster {
   readonly cluster: ClusterFile
   readonly faults: ActiveFaults
   /** When a fault last hit the store, on the monotonic clock. */
   readonly lastStoreFaultMs: number | undefined
-  observeAll(): Promise<readonly Observation[]>
-  status(observations: readonly Observation[]): Promise<ClusterStatus>
+  observeAll(): Promise<readonly ProcessObservation[]>
+  status(observations: readonly ProcessObservation[]): Promise<ClusterStatus>
 }
 
 /** The elections that the cluster's processes have recorded. */
@@ -26,5 +26,5 @@ export interface Elections {
   /** Changes with the trace. */
   readonly version: string
   readonly trace: Trace
-  readonly failovers: readonly Failover[]
+  readonly failovers: readonly TracedFailover[]
 }

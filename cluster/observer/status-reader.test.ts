@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Observation } from '../supervisor/observation.ts'
+import type { ProcessObservation } from '../supervisor/observation.ts'
 import { StatusReader } from './status-reader.ts'
 
 /**
@@ -8,7 +8,7 @@ import { StatusReader } from './status-reader.ts'
  */
 function bridged(looks: string): string {
   const reader = new StatusReader()
-  const observationOf = (sign: string): Observation => ({
+  const observationOf = (sign: string): ProcessObservation => ({
     view: {
       name: 'm1',
       kind: 'store',

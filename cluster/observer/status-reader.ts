@@ -1,16 +1,22 @@
 /** Converts the supervisor's status into dashboard frames, and caches each process's last response. */
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { Fault, Frame, Member, MessageKind, Messages } from '../dashboard/index.ts'
+import type {
+  DisplayedFault,
+  DashboardFrame,
+  DisplayedMember,
+  MessageKind,
+  Messages,
+} from '../dashboard/index.ts'
 import { actorsOf, type Impairment } from '../../lib/faults/impairments/impairment.ts'
 import { type ActiveFault, isPowerLoss, processesUnder } from '../../lib/faults/active/active-fault.ts'
 import type { ActiveFaults } from '../../lib/faults/active/active-faults.ts'
-import { isMember, type Layout } from '../../lib/faults/active/fault-target.ts'
+import { isMember, type ProcessLayout } from '../../lib/faults/active/fault-target.ts'
 import { partitionedLinks } from '../../lib/faults/active/wanted-state.ts'
 import type { ClusterStatus, MemberRow } from '../supervisor/cluster-status.ts'
-import { type MemberDetail, memberStatusOf, type Observation } from '../supervisor/observation.ts'
+import { type MemberDetail, memberStatusOf, type ProcessObservation } from '../supervisor/observation.ts'
 
 type Seen = Pick<
-  Frame,
+  DashboardFrame,
   | 'leader'
   | 'toleratesLosing'
   | 'toleratesLosingMachines'
@@ -35,7 +41,7 @@ const missedPollsMax = 3
 
 export class StatusReader {
   /** By process, its last response and the number of polls that it has missed since. */
-  readonly #responses = new Map<string, { readonly last: Observation; missed: number }>()
+  readonly #responses = new Map<string, { readonly last: ProcessObservation; missed: number }>()
   /** By member, the last status that it has reported. */
   readonly #details = new Map<string, MemberDetail>()
 
@@ -43,7 +49,7 @@ export class StatusReader {
    * Reuses the last response of a process that is only late, so that a busy machine does not look like an
    * outage.
    */
-  bridge(observation: Observation): Observation {
+  bridge(observation: ProcessObservation): ProcessObservation {
     const { view } = observation
     const { name, pid } = view
     // A response may have been in flight when the process was killed or paused.
@@ -61,7 +67,7 @@ export class StatusReader {
     return { ...observation, health: responses.last.health }
   }
 
-  read(status: ClusterStatus, observations: readonly Observation[], faults?: ActiveFaults): Seen {
+  read(status: ClusterStatus, observations: readonly ProcessObservation[], faults?: ActiveFaults): Seen {
     const details = observations.map((one): MemberDetail | undefined => memberStatusOf(one)).filter(isDefined)
     const messages = details.flatMap((detail) => this.#sentSinceLast(detail))
     for (const detail of details) this.#details.set(detail.name, detail)
@@ -93,7 +99,7 @@ export class StatusReader {
     }
   }
 
-  #memberOf({ name, pid, role, term, lag, fsyncP99Ms, commitIndex: reported }: MemberRow): Member {
+  #memberOf({ name, pid, role, term, lag, fsyncP99Ms, commitIndex: reported }: MemberRow): DisplayedMember {
     const { commitIndex = reported, activity } = this.#details.get(name) ?? {}
     const log =
       commitIndex === null
@@ -119,13 +125,13 @@ export class StatusReader {
   }
 }
 
-function processFaults({ view, isCut }: Observation): readonly Fault[] {
+function processFaults({ view, isCut }: ProcessObservation): readonly DisplayedFault[] {
   const kinds = [view.phase === 'down' && 'killed', view.isPaused && 'paused', isCut && 'isolated'] as const
   return kinds.map((kind) => (kind ? { kind, target: view.name } : undefined)).filter(isDefined)
 }
 
 /** Most faults of a process, machine or node show in the state of its processes, also on other hosts. */
-function shownAs(fault: ActiveFault, layout: Layout): readonly Fault[] {
+function shownAs(fault: ActiveFault, layout: ProcessLayout): readonly DisplayedFault[] {
   if (fault.kind === 'impairment') return impairmentFaults(fault.impairment)
   if (fault.kind === 'partition') {
     const links = partitionedLinks(layout, [fault]).filter((link) => link.every(isMember))
@@ -141,7 +147,7 @@ function shownAs(fault: ActiveFault, layout: Layout): readonly Fault[] {
 }
 
 /** A link counts as cut when either of its directions is. */
-function impairmentFaults(impairment: Impairment): readonly Fault[] {
+function impairmentFaults(impairment: Impairment): readonly DisplayedFault[] {
   if (impairment.kind === 'cut')
     return impairment.links.map(([from, to]) => ({
       kind: 'link-cut',
@@ -157,6 +163,6 @@ function impairmentFaults(impairment: Impairment): readonly Fault[] {
   return actorsOf(impairment).map((target) => ({ kind: kinds[impairment.kind], target }))
 }
 
-function distinct(faults: readonly Fault[]): readonly Fault[] {
+function distinct(faults: readonly DisplayedFault[]): readonly DisplayedFault[] {
   return [...new Map(faults.map((fault) => [JSON.stringify(fault), fault])).values()]
 }

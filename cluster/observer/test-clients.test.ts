@@ -1,16 +1,16 @@
 /** The observer's clients must measure a simulated store accurately and detect its violations. */
 import t from 'tap'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { Failover } from '../dashboard/index.ts'
+import type { ObservedFailover } from '../dashboard/index.ts'
 import { RegisterCheck } from '../../harness/real/register-check.ts'
 import { simIdentity } from '../../lib/platform/sim/index.ts'
 import { createStoreClient, prefixEnd, type StoreClient } from '../../store/client/index.ts'
-import { bytes, ClusterFixture } from '../../store/cluster.fixture.ts'
+import { utf8Bytes, ClusterFixture } from '../../store/cluster.fixture.ts'
 import { FailoverMeter } from './failover-meter.ts'
 import { WriteTraffic } from './write-traffic.ts'
 
 const { signal } = new AbortController()
-const scratch = { key: bytes('/skedia/'), rangeEnd: prefixEnd(bytes('/skedia/')) }
+const scratch = { key: utf8Bytes('/skedia/'), rangeEnd: prefixEnd(utf8Bytes('/skedia/')) }
 
 async function setUp() {
   const cluster = new ClusterFixture({ seed: 1n })
@@ -32,7 +32,7 @@ for (const isFaultKnown of [true, false]) {
     const traffic = new WriteTraffic(platform.clock, store)
     const meter = new FailoverMeter(platform.clock, traffic)
     let killedMs: number | undefined
-    let failover: Failover | null = null
+    let failover: ObservedFailover | null = null
     for (let tick = 0; tick < 450; tick += 1) {
       const leader = cluster.members.find(({ member }) => member?.status().role === 'leader')
       const leadership = leader?.member && { leader: leader.name, term: leader.member.status().term }

@@ -2,7 +2,7 @@
  * A continuous write probe with bounded storage. Each write has its own key, and `audit` verifies every
  * acknowledged write repeatedly until its key is deleted.
  */
-import type { TrafficReport, Write } from '../dashboard/index.ts'
+import type { TrafficReport, WriteSample } from '../dashboard/index.ts'
 import { WriteProbe } from '../../lib/faults/progress/write-probe.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import type { StoreClient } from '../../store/client/index.ts'
@@ -22,7 +22,7 @@ export class WriteTraffic {
   readonly #probe: WriteProbe
   readonly #lost = new Set<number>()
   readonly #duplicated = new Set<number>()
-  readonly #ended: Write[] = []
+  readonly #ended: WriteSample[] = []
   /** The keys of lower sequences may have been deleted. */
   #firstKept = 0
   #acknowledged = 0

@@ -1,12 +1,12 @@
 /** Turns a command into a change, or refuses it before anything has happened. */
-import { type MachineRole, numberOf, numbersOfKind } from '../definition/cluster-file.ts'
+import { type MachineRole, processNumberOf, numbersOfKind } from '../definition/cluster-file.ts'
 import { affecting, obstaclesIn, requireNoObstacle } from './obstacles.ts'
 import { firstUnused, nodesMax } from '../definition/cluster-plan.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { newAsidePath } from '../state/store/member-data.ts'
 import { requireSafe } from './changes/member-safety.ts'
-import { type Change, isChange, titleOf } from '../state/directory/intent.ts'
-import { type Entry, newEntry } from '../state/directory/journal.ts'
+import { type ChangeIntent, isChange, intentTitleOf } from '../state/directory/intent.ts'
+import { type JournalEntry, newEntry } from '../state/directory/journal.ts'
 import type { ManagedCluster } from './managed-cluster.ts'
 import type { OperationRequest } from '../supervisor/operation-requests.ts'
 import { nodeIdOf } from '../definition/node-identity.ts'
@@ -23,8 +23,11 @@ export interface ChangeRequest {
  * entry is returned.
  * @throws CliError
  */
-export async function admit(managed: ManagedCluster, request: ChangeRequest): Promise<Entry<Change>> {
-  const { operation, isForced } = withMachines(managed, request)
+export async function admit(
+  managed: ManagedCluster,
+  request: ChangeRequest,
+): Promise<JournalEntry<ChangeIntent>> {
+  const { operation, isForced } = translateForMachines(managed, request)
   if (['reset', 'node add', 'node remove'].includes(operation)) await requireMajority(managed, operation)
   if (operation === 'reset') return newEntry(await admitReset(managed, request.target))
   const target = nodeIdOf(managed.cluster, nodeAt(managed, request.target))
@@ -43,7 +46,7 @@ export async function admit(managed: ManagedCluster, request: ChangeRequest): Pr
  * Translates the request for a cluster with machines, where a member or a node is added and removed only
  * together with its machine.
  */
-function withMachines({ cluster }: ManagedCluster, request: ChangeRequest): ChangeRequest {
+function translateForMachines({ cluster }: ManagedCluster, request: ChangeRequest): ChangeRequest {
   const { operation } = request
   if (cluster.shape.hasMachines && operation === 'machine remove')
     return { ...request, operation: 'node remove' }
@@ -68,11 +71,11 @@ function nodeAt({ cluster }: ManagedCluster, target: string): string {
 /** A local machine's member and node depend on each other, so only one changes at a time. @throws CliError */
 function requireNoRivalChange({ cluster, journal }: ManagedCluster, name: string): void {
   for (const { intent } of cluster.shape.hasMachines ? journal.entries() : [])
-    if ('name' in intent && intent.name !== name && numberOf(intent.name) === numberOf(name))
+    if ('name' in intent && intent.name !== name && processNumberOf(intent.name) === processNumberOf(name))
       throw new CliError({
         code: 'E_OPERATION',
         message: `cannot change ${name}`,
-        found: `${titleOf(intent)} has not finished on the same machine`,
+        found: `${intentTitleOf(intent)} has not finished on the same machine`,
         fixes: [{ command: 'skedia status', why: 'shows what it waits for' }],
       })
 }
@@ -96,7 +99,7 @@ async function memberChange(
   managed: ManagedCluster,
   kind: 'member add' | 'member remove' | 'member replace',
   target: string,
-): Promise<Change> {
+): Promise<ChangeIntent> {
   const { cluster } = managed
   const status = await managed.supervisor.status()
   const joining = cluster.membership?.joining
@@ -117,7 +120,7 @@ async function memberChange(
   // the new member.
   const own = affecting(
     obstaclesIn(cluster, status),
-    change === 'add' && cluster.shape.hasMachines ? [`n${numberOf(name)}`] : [name],
+    change === 'add' && cluster.shape.hasMachines ? [`n${processNumberOf(name)}`] : [name],
   )
   if (change !== 'remove')
     requireNoObstacle(
@@ -138,7 +141,11 @@ async function memberChange(
   return { kind, name, aside: newAsidePath(managed) }
 }
 
-async function machineRemoval(managed: ManagedCluster, target: string, isForced: boolean): Promise<Change> {
+async function machineRemoval(
+  managed: ManagedCluster,
+  target: string,
+  isForced: boolean,
+): Promise<ChangeIntent> {
   const { cluster } = managed
   const machine = cluster.registry?.machines.find((one) => namesOf(one).includes(target))
   if (machine === undefined)
@@ -174,7 +181,7 @@ function namesOf({
   return [address, `m${number}`, `n${number}`]
 }
 
-function nodeAddition({ cluster }: ManagedCluster): Change {
+function nodeAddition({ cluster }: ManagedCluster): ChangeIntent {
   const numbers = numbersOfKind(cluster, 'proxy')
   if (numbers.length < nodesMax) return { kind: 'node add', name: `n${firstUnused(numbers)}` }
   throw new CliError({
@@ -184,9 +191,9 @@ function nodeAddition({ cluster }: ManagedCluster): Change {
   })
 }
 
-async function nodeRemoval(managed: ManagedCluster, name: string, isForced: boolean): Promise<Change> {
+async function nodeRemoval(managed: ManagedCluster, name: string, isForced: boolean): Promise<ChangeIntent> {
   const { cluster } = managed
-  const member = `m${numberOf(name)}`
+  const member = `m${processNumberOf(name)}`
   const hasMember = cluster.shape.hasMachines && cluster.processes.some((spec) => spec.name === member)
   if (!cluster.processes.some(({ node }) => node === name))
     throw new CliError({

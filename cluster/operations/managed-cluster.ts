@@ -17,7 +17,7 @@ import { writeConfiguration } from '../definition/configuration.ts'
 import type { ClusterPlatform } from '../host/cluster-platform.ts'
 import { certificateStoreOf } from '../machines/machine-client.ts'
 import { busyPorts, holderOf, portInUse } from '../host/ports.ts'
-import type { Problem } from '../../lib/component/problem.ts'
+import type { ReportedProblem } from '../../lib/component/problem.ts'
 import type { Shell } from '../host/shell.ts'
 import { Supervisor } from '../supervisor/supervisor.ts'
 import { Journal, lockOperations } from '../state/directory/journal.ts'
@@ -173,12 +173,12 @@ export class ManagedCluster {
    * Runs `task` now and after each pause. A failure is reported as the given problem until a run succeeds.
    */
   repeat(
-    onFailure: Problem | (() => Problem),
+    onFailure: ReportedProblem | (() => ReportedProblem),
     pauseMs: number,
     task: () => Promise<void>,
     clock: Clock = pollingClock(this.platform.clock, agingCheckMs),
   ): void {
-    let problems: readonly Problem[] = []
+    let problems: readonly ReportedProblem[] = []
     this.supervisor.addProblemSource(() => problems)
     this.#tasks.run('background work', async (signal) => {
       for (;;) {

@@ -7,11 +7,11 @@ import { remedyOf } from '../../lib/faults/targets.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { machineOf } from '../definition/machine-list.ts'
-import { layoutOf } from '../definition/machines.ts'
+import { processLayoutOf } from '../definition/machines.ts'
 import type { ClusterStatus } from '../supervisor/cluster-status.ts'
-import { replicasOf } from '../supervisor/roles.ts'
+import { componentReplicasOf } from '../supervisor/roles.ts'
 
-export interface Obstacle {
+export interface OperationObstacle {
   /** The processes that are stopped or cut off. */
   readonly processes: readonly string[]
   /**
@@ -27,8 +27,8 @@ export interface Obstacle {
  * Derives the obstacles from the cluster's status alone, because the status covers joined machines and a
  * supervisor of any release can provide it.
  */
-export function obstaclesIn(cluster: ClusterFile, status: ClusterStatus): readonly Obstacle[] {
-  const layout = layoutOf(cluster)
+export function obstaclesIn(cluster: ClusterFile, status: ClusterStatus): readonly OperationObstacle[] {
+  const layout = processLayoutOf(cluster)
   const injected = (status.faults ?? [])
     .filter((row) => hasHarm(kindOfRow(row), 'power-loss', 'freeze', 'partition'))
     .map((row) => ({
@@ -43,10 +43,10 @@ export function obstaclesIn(cluster: ClusterFile, status: ClusterStatus): readon
     .map(({ address, processes = [] }) => ({
       processes,
       found: `machine ${address} is unreachable`,
-      fix: returnOf(address),
+      fix: lostMachineFix(address),
     }))
   const shared = [...injected, ...unreachable].filter(({ processes }) => processes.length > 0)
-  const single = replicasOf(status)
+  const single = componentReplicasOf(status)
     .map((replica) => {
       const { name, state } = replica
       const remedy = remedyOf(replica)
@@ -65,16 +65,19 @@ export function obstaclesIn(cluster: ClusterFile, status: ClusterStatus): readon
 }
 
 /** The advice for a joined machine that is down. No command on another host can bring that machine back. */
-export function returnOf(address: string): Fix {
+export function lostMachineFix(address: string): Fix {
   return { command: 'skedia status', why: `on ${address}, once it runs and is connected` }
 }
 
-export function affecting(obstacles: readonly Obstacle[], names: readonly string[]): readonly Obstacle[] {
+export function affecting(
+  obstacles: readonly OperationObstacle[],
+  names: readonly string[],
+): readonly OperationObstacle[] {
   return obstacles.filter(({ processes }) => processes.some((name) => names.includes(name)))
 }
 
 /** @throws CliError unless the list is empty */
-export function requireNoObstacle(message: string, obstacles: readonly Obstacle[]): void {
+export function requireNoObstacle(message: string, obstacles: readonly OperationObstacle[]): void {
   if (obstacles.length === 0) return
   const found = obstacles.map((one) => one.found).join('; ')
   throw new CliError({ code: 'E_OPERATION', message, found, fixes: obstacles.map(({ fix }) => fix) })

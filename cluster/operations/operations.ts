@@ -6,22 +6,22 @@ import { valueAt } from '../../lib/api/meta/json.ts'
 import { describeActive } from '../../lib/faults/active/commands.ts'
 import { affecting, obstaclesIn, requireNoObstacle } from './obstacles.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import { numberOf } from '../definition/cluster-file.ts'
+import { processNumberOf } from '../definition/cluster-file.ts'
 import { removedError } from '../definition/machine-list.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { nameFlag } from '../host/messages/hints.ts'
 import { admit } from './admission.ts'
 import { changeOperation } from './changes/change.ts'
-import { type Change, titleOf } from '../state/directory/intent.ts'
-import type { Entry } from '../state/directory/journal.ts'
+import { type ChangeIntent, intentTitleOf } from '../state/directory/intent.ts'
+import type { JournalEntry } from '../state/directory/journal.ts'
 import type { ManagedCluster } from './managed-cluster.ts'
-import { operationNames, operationTimeoutMs } from '../supervisor/operation-requests.ts'
+import { supervisorOperationNames, operationTimeoutMs } from '../supervisor/operation-requests.ts'
 import { rebuildOperation } from './rebuild/rebuild.ts'
 import { recoverStore } from './rebuild/recovery.ts'
 import { resetOperation } from './reset/reset.ts'
 import { rotateKeys, rotationOperation } from './rotation/rotation.ts'
-import { asCliError, type Attempt, runOperation, undoOperation } from './runner.ts'
+import { asCliError, type OperationAttempt, runOperation, undoOperation } from './runner.ts'
 import { defaultStepTimeoutMs } from './step.ts'
 import { openStoreLock } from './store-lock.ts'
 
@@ -29,7 +29,7 @@ import { openStoreLock } from './store-lock.ts'
 export async function runRequest(managed: ManagedCluster, request: unknown): Promise<string> {
   const { platform, dir, supervisor } = managed
   const field = (name: string) => valueAt(request, [name])
-  const operation = operationNames.find((name) => name === field('operation'))
+  const operation = supervisorOperationNames.find((name) => name === field('operation'))
   if (operation === undefined)
     throw new CliError({ code: 'E_USAGE', message: `unknown operation "${String(field('operation'))}"` })
   if (managed.cluster.isRemoved) throw removedError(managed.cluster)
@@ -79,7 +79,7 @@ export async function runRequest(managed: ManagedCluster, request: unknown): Pro
  */
 export async function resumeOperations(
   managed: ManagedCluster,
-  due: () => readonly Entry<Change>[],
+  due: () => readonly JournalEntry<ChangeIntent>[],
 ): Promise<void> {
   const { platform, dir, journal } = managed
   await managed.inBackground(async (signal) => {
@@ -89,7 +89,8 @@ export async function resumeOperations(
     for (const entry of due()) journal.record(entry)
     const failures: unknown[] = []
     // An urgent certificate renewal goes first, because broken certificates block every other operation.
-    const isUrgent = ({ intent }: Entry) => Number(intent.kind === 'certificate renewal' && intent.isUrgent)
+    const isUrgent = ({ intent }: JournalEntry) =>
+      Number(intent.kind === 'certificate renewal' && intent.isUrgent)
     for (const { intent, ...progress } of journal
       .entries()
       .toSorted((one, other) => isUrgent(other) - isUrgent(one))) {
@@ -107,7 +108,7 @@ export async function resumeOperations(
  * Undoes the operations that were never committed, and finishes a committed rebuild, which must end before
  * any other operation begins. The caller holds the local lock, so none of these operations is running.
  */
-async function settleLocalOperations(managed: ManagedCluster, attempt: Attempt): Promise<void> {
+async function settleLocalOperations(managed: ManagedCluster, attempt: OperationAttempt): Promise<void> {
   for (const entry of managed.journal.entries()) {
     const { intent, isCommitted } = entry
     if (intent.kind === 'rebuild') {
@@ -123,23 +124,27 @@ async function settleLocalOperations(managed: ManagedCluster, attempt: Attempt):
   }
 }
 
-function runChange(managed: ManagedCluster, attempt: Attempt, entry: Entry<Change>): Promise<void> {
+function runChange(
+  managed: ManagedCluster,
+  attempt: OperationAttempt,
+  entry: JournalEntry<ChangeIntent>,
+): Promise<void> {
   const { intent } = entry
   const isUrgent = intent.kind === 'certificate renewal' && intent.isUrgent
   // A rotation takes no lock. It runs on all machines at once, and its plan makes them take turns.
   if (intent.kind === 'rotation')
     return runOperation(attempt, entry, rotationOperation(managed, intent, attempt.signal))
-  const lock = isUrgent ? undefined : openStoreLock(managed.platform, managed, titleOf(intent))
+  const lock = isUrgent ? undefined : openStoreLock(managed.platform, managed, intentTitleOf(intent))
   return intent.kind === 'reset'
     ? runOperation({ ...attempt, lock }, entry, resetOperation(managed, intent))
     : runOperation({ ...attempt, lock }, entry, changeOperation(managed, intent))
 }
 
-function outcomeOf(managed: ManagedCluster, change: Change): string {
+function outcomeOf(managed: ManagedCluster, change: ChangeIntent): string {
   const { platform, paths } = managed
   const kept =
     'aside' in change && platform.disk.exists(change.aside) ? `; its old data is in ${change.aside}` : ''
-  const machine = managed.cluster.shape.hasMachines && 'name' in change && `n${numberOf(change.name)}`
+  const machine = managed.cluster.shape.hasMachines && 'name' in change && `n${processNumberOf(change.name)}`
   switch (change.kind) {
     case 'member add':
       return `added ${change.name}${machine ? `, which makes ${machine} a control-plane machine` : ''}`

@@ -15,23 +15,23 @@ import type { Platform } from '../../lib/platform/platform.ts'
 import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import { CliError, describeError, type Fix } from '../../lib/component/cli-error.ts'
 import { fullDiskError } from '../host/messages/disk-errors.ts'
-import { subjectOf, titleOf } from '../state/directory/intent.ts'
-import { type Entry, Journal, type Progress } from '../state/directory/journal.ts'
-import { defaultStepTimeoutMs, type Step, type Wait, waitFor } from './step.ts'
+import { intentSubjectOf, intentTitleOf } from '../state/directory/intent.ts'
+import { type JournalEntry, Journal, type JournalProgress } from '../state/directory/journal.ts'
+import { defaultStepTimeoutMs, type OperationStep, type Wait, waitFor } from './step.ts'
 import type { StoreLock } from './store-lock.ts'
 
-export interface Operation<Facts, S extends Step> {
+export interface ClusterOperation<Facts, S extends OperationStep> {
   /** `callTimeoutMs` is for each request to another process. */
   observe(callTimeoutMs: number): Promise<Facts>
   /** Pure. Undefined when nothing is left to do. @throws CliError if the goal cannot be reached */
-  plan(facts: Facts, progress: Progress): S | Wait | undefined
+  plan(facts: Facts, progress: JournalProgress): S | Wait | undefined
   /** A CliError or a disk error ends the attempt, and a failed assertion the process. Others are retried. */
   perform(step: S, callTimeoutMs: number): Promise<void>
   /** Reverts the preparation steps. Returns a description of the state in which that leaves the cluster. */
-  undo?(progress: Progress): Promise<string>
+  undo?(progress: JournalProgress): Promise<string>
 }
 
-export interface Attempt {
+export interface OperationAttempt {
   readonly platform: Pick<Platform, 'clock' | 'files' | 'disk' | 'log' | 'fatal'>
   readonly dir: string
   readonly signal: AbortSignal
@@ -49,10 +49,10 @@ const pollMs = 150
 const firstCallTimeoutMs = 5_000
 
 /** @throws CliError, which says in what state the cluster is */
-export async function runOperation<Facts, S extends Step>(
-  attempt: Attempt,
-  entry: Entry,
-  operation: Operation<Facts, S>,
+export async function runOperation<Facts, S extends OperationStep>(
+  attempt: OperationAttempt,
+  entry: JournalEntry,
+  operation: ClusterOperation<Facts, S>,
 ): Promise<void> {
   const journal = new Journal(attempt.platform, attempt.dir)
   const run = new Run(attempt, journal, entry)
@@ -71,12 +71,15 @@ export async function runOperation<Facts, S extends Step>(
 
 /** Returns a description of the cluster's state. If this fails, the entry stays and is undone later. */
 export async function undoOperation(
-  { platform, dir }: Attempt,
-  entry: Entry,
-  operation: Pick<Operation<unknown, Step>, 'undo'>,
+  { platform, dir }: OperationAttempt,
+  entry: JournalEntry,
+  operation: Pick<ClusterOperation<unknown, OperationStep>, 'undo'>,
 ): Promise<string> {
   // After the commit, an undo could delete the only copy of the data.
-  assert(!entry.isCommitted || !operation.undo, () => `${titleOf(entry.intent)} is undone after its commit`)
+  assert(
+    !entry.isCommitted || !operation.undo,
+    () => `${intentTitleOf(entry.intent)} is undone after its commit`,
+  )
   try {
     const state = await operation.undo?.(entry)
     forget(new Journal(platform, dir), entry)
@@ -86,25 +89,25 @@ export async function undoOperation(
   }
 }
 
-function forget(journal: Journal, { intent }: Entry): void {
-  journal.drop((other) => subjectOf(other) === subjectOf(intent))
+function forget(journal: Journal, { intent }: JournalEntry): void {
+  journal.drop((other) => intentSubjectOf(other) === intentSubjectOf(intent))
 }
 
 class Run {
-  entry: Entry
-  readonly #attempt: Attempt
+  entry: JournalEntry
+  readonly #attempt: OperationAttempt
   readonly #journal: Journal
   /** By step: the time spent on it since the last progress. */
   readonly #spentMs = new Map<string, number>()
   #slowCalls = 0
 
-  constructor(attempt: Attempt, journal: Journal, entry: Entry) {
+  constructor(attempt: OperationAttempt, journal: Journal, entry: JournalEntry) {
     this.entry = entry
     this.#attempt = attempt
     this.#journal = journal
   }
 
-  async untilDone<Facts, S extends Step>(operation: Operation<Facts, S>): Promise<void> {
+  async untilDone<Facts, S extends OperationStep>(operation: ClusterOperation<Facts, S>): Promise<void> {
     const { platform, signal, lock } = this.#attempt
     const { clock } = platform
     for (;;) {
@@ -136,10 +139,10 @@ class Run {
    * Performs a step, and returns true if it had not been completed before. Repeating a completed step does
    * not count as progress.
    */
-  async #perform(step: Step, perform: () => Promise<void>): Promise<boolean> {
+  async #perform(step: OperationStep, perform: () => Promise<void>): Promise<boolean> {
     this.#attempt.signal.throwIfAborted()
     if (!step.isPreparation && !this.entry.isCommitted) this.#record({ isCommitted: true })
-    this.#attempt.platform.log.info('step', { operation: titleOf(this.entry.intent), step: step.name })
+    this.#attempt.platform.log.info('step', { operation: intentTitleOf(this.entry.intent), step: step.name })
     await perform()
     const { completed } = this.entry
     if (completed.includes(step.name)) return false
@@ -148,14 +151,14 @@ class Run {
     return true
   }
 
-  #record(progress: Partial<Progress>): void {
+  #record(progress: Partial<JournalProgress>): void {
     const entry = { ...this.entry, ...progress }
     this.#journal.record(entry)
     this.entry = entry
   }
 
   /** @throws CliError E_TIMEOUT */
-  #charge(step: Step | Wait, elapsedMs: number, found: string | undefined): void {
+  #charge(step: OperationStep | Wait, elapsedMs: number, found: string | undefined): void {
     const spentMs = (this.#spentMs.get(step.name) ?? 0) + elapsedMs
     this.#spentMs.set(step.name, spentMs)
     const { timeoutMs, platform } = this.#attempt
@@ -171,14 +174,14 @@ class Run {
   }
 }
 
-function isWait(step: Step): step is Wait {
+function isWait(step: OperationStep): step is Wait {
   return step.kind === 'wait'
 }
 
 /** `state` describes the cluster after the undo. It is undefined for a failure after the commit. */
 function failureOf(
-  { dir }: Attempt,
-  { intent }: Entry,
+  { dir }: OperationAttempt,
+  { intent }: JournalEntry,
   { error, state }: { readonly error: unknown; readonly state: string | undefined },
 ): CliError {
   const cause = asCliError(error, dir)
@@ -191,7 +194,7 @@ function failureOf(
   return new CliError({
     code: cause.code,
     exitCode: cause.exitCode,
-    message: `${titleOf(intent)} ${state === undefined ? 'has not finished' : 'failed'}`,
+    message: `${intentTitleOf(intent)} ${state === undefined ? 'has not finished' : 'failed'}`,
     found: `${describeError(cause)}; ${state ?? 'it is recorded, and continues when the cause is gone'}`,
     fixes:
       isOffline && state !== undefined

@@ -1,8 +1,8 @@
 /** What a plan returns: a step to perform, or something to wait for. */
 import type { Fix } from '../../lib/component/cli-error.ts'
-import type { Progress } from '../state/directory/journal.ts'
+import type { JournalProgress } from '../state/directory/journal.ts'
 
-export interface Step {
+export interface OperationStep {
   readonly kind: string
   /** Unique in its operation, and starts with a verb: `promote m4`. */
   readonly name: string
@@ -12,7 +12,7 @@ export interface Step {
   readonly timeoutMs?: number
 }
 
-export interface Wait extends Step {
+export interface Wait extends OperationStep {
   readonly kind: 'wait'
   readonly found?: string | undefined
   readonly fixes?: readonly Fix[] | undefined
@@ -29,6 +29,6 @@ export function waitFor(what: string, details: Omit<Wait, 'kind' | 'name'> = {})
 /**
  * Returns the step unless the journal records it as done. Use it for a step whose effect cannot be observed.
  */
-export function once<S extends Step>({ completed }: Progress, step: S): S | undefined {
+export function once<S extends OperationStep>({ completed }: JournalProgress, step: S): S | undefined {
   return completed.includes(step.name) ? undefined : step
 }

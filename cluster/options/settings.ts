@@ -1,6 +1,6 @@
 /** Combines the settings among the flags of `skedia up` with those that the cluster remembers. */
 import {
-  type KubernetesVersion,
+  type SupportedVersion,
   kubernetesVersions,
   latestVersion,
   resolveFeatures,
@@ -23,7 +23,7 @@ export interface SettingOptions
     Pick<ClusterSettings, 'extraArgs' | 'ranges' | 'configKeys'> {
   /** For this machine's nodes, in order. */
   readonly nodeIdentities?: readonly NodeIdentity[] | undefined
-  readonly kubernetesVersion?: KubernetesVersion | undefined
+  readonly kubernetesVersion?: SupportedVersion | undefined
   readonly featureGates?: Switches | undefined
   readonly dnsUpstreams?: readonly string[] | undefined
   /** A path, possibly relative. '' restores the default configuration. */
@@ -158,7 +158,7 @@ export function raisedSettings(
   })
 }
 
-function requireRaise({ kubernetesVersion: current }: ClusterSettings, named: KubernetesVersion): void {
+function requireRaise({ kubernetesVersion: current }: ClusterSettings, named: SupportedVersion): void {
   if (kubernetesVersions.indexOf(named) < kubernetesVersions.indexOf(current))
     throw new CliError({
       code: 'E_USAGE',

@@ -20,7 +20,7 @@ import { hostPorts, planCluster, type PlanOptions } from '../definition/cluster-
 import { absolute, allClusters, type FoundCluster } from '../state/directory/location.ts'
 import { resolveMachine } from '../machines/machine-options.ts'
 import { chooseNetworkIndex } from '../network/node-network.ts'
-import { busyPorts, chooseBasePort, holderOf, type NamedPort, type PortHolder } from '../host/ports.ts'
+import { busyPorts, chooseBasePort, holderOf, type LabelledPort, type PortHolder } from '../host/ports.ts'
 import { resolveSettings, type SettingOptions } from './settings.ts'
 import { requireMachineLayout, resolveShape, type ShapeOptions } from './shape.ts'
 import type { Shell } from '../host/shell.ts'
@@ -227,7 +227,10 @@ function resolveBackups(
  * Returns a port that stays busy. A process that was just killed can hold its sockets briefly, which is no
  * reason to move the cluster.
  */
-async function stillBusy(platform: Platform, ports: readonly NamedPort[]): Promise<NamedPort | undefined> {
+async function stillBusy(
+  platform: Platform,
+  ports: readonly LabelledPort[],
+): Promise<LabelledPort | undefined> {
   const deadlineMs = platform.clock.monotonicMs() + settleTimeoutMs
   for (;;) {
     const [busy] = await busyPorts(platform, ports)

@@ -17,7 +17,7 @@ import type { Platform } from '../../lib/platform/platform.ts'
 import { isWorker } from '../definition/cluster-file.ts'
 import { endpointOf } from '../definition/configuration.ts'
 import type { FoundCluster } from '../state/directory/location.ts'
-import type { Problem } from '../../lib/component/problem.ts'
+import type { ReportedProblem } from '../../lib/component/problem.ts'
 import { clusterIdentity } from '../state/pki/identities.ts'
 import type { ClusterStatus } from './cluster-status.ts'
 
@@ -58,7 +58,7 @@ export async function withAdmissionProblem(
   }
 }
 
-export async function findProblem(request: Request): Promise<readonly Problem[]> {
+export async function findProblem(request: Request): Promise<readonly ReportedProblem[]> {
   const response = await request('POST', '/api/v1/namespaces/default/pods?dryRun=All', probePod).catch(
     (error: unknown) => {
       if (error instanceof DeadlineExceeded) return undefined
@@ -80,7 +80,7 @@ async function explain(
   request: Request,
   failure: AdmissionFailure,
   cause: string,
-): Promise<readonly Problem[]> {
+): Promise<readonly ReportedProblem[]> {
   if (failure.code === 'webhook-conversion-failed') return [] // A pod is never converted.
   if ('configuration' in failure) {
     const object = `${failure.phase}webhookconfiguration ${failure.configuration}`
@@ -111,7 +111,7 @@ async function readDefect(request: Request, policy: string, validation: number) 
   return status === 200 ? defectOf(JSON.parse(text), validation) : 'likely'
 }
 
-async function suspectWebhooks(request: Request, cause: string): Promise<readonly Problem[]> {
+async function suspectWebhooks(request: Request, cause: string): Promise<readonly ReportedProblem[]> {
   for (const kind of configurations) {
     const { status, text } = await request('GET', `${admissionApi}/${kind}s?limit=1`)
     if (status === 200 && JSON.parse(text).items.length > 0)
@@ -126,11 +126,11 @@ async function suspectWebhooks(request: Request, cause: string): Promise<readonl
 }
 
 function problem(
-  severity: Problem['severity'],
+  severity: ReportedProblem['severity'],
   cause: string,
   command: string,
   why: string,
-): readonly Problem[] {
+): readonly ReportedProblem[] {
   const message = `a test pod cannot be created in the namespace default: ${cause}`
   return [{ code: 'admission-broken', severity, message, fixes: [{ command, why }] }]
 }

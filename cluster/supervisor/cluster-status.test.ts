@@ -2,11 +2,11 @@ import t from 'tap'
 import { renderStatus } from '../../cli/output/status-text.ts'
 import type { Impairment } from '../../lib/faults/impairments/impairment.ts'
 import type { MemberStatus } from '../../store/client/index.ts'
-import type { SilentPeers } from '../../store/startup/peer-probes.ts'
+import type { PeerSilences } from '../../store/startup/peer-probes.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import type { EtcdEndpointView } from '../state/store/etcd-engine.ts'
 import { clusterStatus } from './cluster-status.ts'
-import type { Observation } from './observation.ts'
+import type { ProcessObservation } from './observation.ts'
 
 const cluster = planCluster({
   name: 'skedia',
@@ -28,13 +28,13 @@ interface Seen {
   readonly commit?: number
   readonly voterCount?: number
   readonly behind?: readonly string[]
-  readonly silentPeers?: SilentPeers
+  readonly silentPeers?: PeerSilences
   readonly isPaused?: boolean
   readonly isCut?: boolean
 }
 
 /** A member without a role does not respond. */
-function member(name: string, seen: Seen): Observation {
+function member(name: string, seen: Seen): ProcessObservation {
   const isDown = seen.role === undefined && !seen.isPaused
   return {
     view: {
@@ -73,7 +73,7 @@ function member(name: string, seen: Seen): Observation {
   }
 }
 
-function statusOf(observations: readonly Observation[], ...impairments: readonly Impairment[]) {
+function statusOf(observations: readonly ProcessObservation[], ...impairments: readonly Impairment[]) {
   return clusterStatus({
     impairments: impairments.map((one, id) => ({ ...one, id })),
     cluster,
@@ -233,7 +233,7 @@ void t.test('a missing scheduler leader is the headline', async (t) => {
   t.match(renderStatus(status), /^ ✗ no scheduler is the leader.*\n +fix +skedia start s1/)
 })
 
-const advice = (...members: readonly Observation[]) =>
+const advice = (...members: readonly ProcessObservation[]) =>
   statusOf(members).problems.flatMap(({ fixes }) =>
     fixes.map(({ command }) => command.replace(' --dir /d', '')),
   )

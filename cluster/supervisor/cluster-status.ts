@@ -7,15 +7,21 @@ import type { MemberStatus } from '../../store/client/index.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import type { EtcdEndpointView } from '../state/store/etcd-engine.ts'
 import type { ActiveFault } from '../../lib/faults/active/active-fault.ts'
-import { type FaultRow, isOfProcess, rowOf } from '../../lib/faults/active/commands.ts'
+import { type FaultRow, isOfProcess, faultRowOf } from '../../lib/faults/active/commands.ts'
 import { isMember } from '../../lib/faults/active/fault-target.ts'
 import { partitionedLinks } from '../../lib/faults/active/wanted-state.ts'
-import { layoutOf } from '../definition/machines.ts'
+import { processLayoutOf } from '../definition/machines.ts'
 import type { ActiveImpairment, Impairment } from '../../lib/faults/impairments/impairment.ts'
 import { machineOf } from '../definition/machine-list.ts'
 import { nameFlag, withClusterFlag } from '../host/messages/hints.ts'
-import type { Problem } from '../../lib/component/problem.ts'
-import { isStalled, isWorking, type MemberDetail, memberStatusOf, type Observation } from './observation.ts'
+import type { ReportedProblem } from '../../lib/component/problem.ts'
+import {
+  isStalled,
+  isWorking,
+  type MemberDetail,
+  memberStatusOf,
+  type ProcessObservation,
+} from './observation.ts'
 import { isForked, lossOf, votersAmong } from './quorum-diagnosis.ts'
 import { machineStatus, type MachineStatus } from './machine-status.ts'
 import type { JoinedMachineRow } from './remote-machines.ts'
@@ -79,7 +85,7 @@ export interface ClusterStatus extends MachineStatus {
   /** Injected faults of machines, nodes and pods, and partitions. Absent before release 0.7.0. */
   readonly faults?: readonly FaultRow[]
   /** Errors first. */
-  readonly problems: readonly Problem[]
+  readonly problems: readonly ReportedProblem[]
 }
 
 interface StatusInput {
@@ -87,13 +93,13 @@ interface StatusInput {
   readonly dir: string
   readonly endpoint: string
   readonly kubeconfig: string
-  readonly observations: readonly Observation[]
+  readonly observations: readonly ProcessObservation[]
   /** Set if the store is an external etcd. */
   readonly etcd?: readonly EtcdEndpointView[] | undefined
   readonly impairments?: readonly ActiveImpairment[]
   readonly faults?: readonly ActiveFault[]
   /** Problems that do not come from the observations. */
-  readonly problems?: readonly Problem[]
+  readonly problems?: readonly ReportedProblem[]
   readonly machines?: readonly JoinedMachineRow[] | undefined
   /** An operation has stopped processes on purpose, so their state says nothing. */
   readonly isInterrupted?: boolean
@@ -111,13 +117,15 @@ export function clusterStatus(input: StatusInput): ClusterStatus {
     runtime: cluster.runtime,
     impairments: input.impairments ?? [],
     faults: faults
-      .map((one) => (one.kind === 'impairment' || isOfProcess(one) ? undefined : rowOf(one)))
+      .map((one) => (one.kind === 'impairment' || isOfProcess(one) ? undefined : faultRowOf(one)))
       .filter(isDefined),
     processes: observations
       .filter((one) => one.view.kind !== 'store')
       .map((one) => processRow(one, input.nowMs)),
   }
-  const partitioned = partitionedLinks(layoutOf(cluster), faults).filter((link) => link.every(isMember))
+  const partitioned = partitionedLinks(processLayoutOf(cluster), faults).filter((link) =>
+    link.every(isMember),
+  )
   const known: readonly Impairment[] = [
     ...[input, ...observations.filter(({ view }) => view.kind === 'store')].flatMap(
       (one) => one.impairments ?? [],
@@ -156,7 +164,10 @@ export function clusterStatus(input: StatusInput): ClusterStatus {
 }
 
 /** The store can know of a new machine a moment before the list on this one does. */
-function unlistedVoters(cluster: ClusterFile, observations: readonly Observation[]): readonly Problem[] {
+function unlistedVoters(
+  cluster: ClusterFile,
+  observations: readonly ProcessObservation[],
+): readonly ReportedProblem[] {
   const voters = cluster.machine ? votersAmong(observations.filter(({ view }) => view.kind === 'store')) : []
   const unlisted = voters.filter((name) => machineOf(cluster, name) === undefined)
   if (unlisted.length === 0) return []
@@ -235,8 +246,8 @@ function etcdRow({ endpoint, status }: EtcdEndpointView, leader: MemberStatus | 
 }
 
 /** Of the members that claim leadership and are not isolated, the one with the highest term. */
-function leaderAmong(members: readonly Observation[]): Observation | undefined {
-  let best: Observation | undefined
+function leaderAmong(members: readonly ProcessObservation[]): ProcessObservation | undefined {
+  let best: ProcessObservation | undefined
   for (const one of members) {
     const status = memberStatusOf(one)
     if (status?.role !== 'leader' || one.isCut) continue
@@ -246,14 +257,14 @@ function leaderAmong(members: readonly Observation[]): Observation | undefined {
 }
 
 /** A member that is still catching up could not stand in for one that fails. */
-function follows(one: Observation, leader: MemberDetail | undefined): boolean {
+function follows(one: ProcessObservation, leader: MemberDetail | undefined): boolean {
   const status = memberStatusOf(one)
   if (status === undefined || leader === undefined || !isWorking(one)) return false
   const isBehind = leader.behind?.includes(status.id) && status.commitIndex < leader.commitIndex
   return status.leaderId === leader.id && !isBehind
 }
 
-function memberRow(one: Observation, leader: MemberDetail | undefined, nowMs: number): MemberRow {
+function memberRow(one: ProcessObservation, leader: MemberDetail | undefined, nowMs: number): MemberRow {
   const status = memberStatusOf(one)
   return {
     name: one.view.name,
@@ -277,7 +288,7 @@ function memberRow(one: Observation, leader: MemberDetail | undefined, nowMs: nu
   }
 }
 
-function processRow(one: Observation, nowMs: number): ProcessRow {
+function processRow(one: ProcessObservation, nowMs: number): ProcessRow {
   return {
     name: one.view.name,
     kind: one.view.kind,
@@ -291,7 +302,7 @@ function processRow(one: Observation, nowMs: number): ProcessRow {
   }
 }
 
-function stateOf(one: Observation): string {
+function stateOf(one: ProcessObservation): string {
   if (one.isCut && silentRole(one.view) === 'silent') return 'cut off'
   if (one.health === undefined) return silentRole(one.view)
   return one.health.ready ? 'ready' : isStalled(one) ? 'stalled' : 'starting'

@@ -8,7 +8,11 @@ import type { Platform } from '../../lib/platform/platform.ts'
 import { stretched } from '../../lib/platform/timeouts/slowdown.ts'
 import { CliError, type ErrorCode, errorCodes, type Fix } from '../../lib/component/cli-error.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
-import type { ActiveImpairment, Impairment, Partition } from '../../lib/faults/impairments/impairment.ts'
+import type {
+  ActiveImpairment,
+  Impairment,
+  NetworkPartition,
+} from '../../lib/faults/impairments/impairment.ts'
 import type { ScheduledFaults } from '../../lib/faults/active/injector.ts'
 import type { GroupNames } from '../../lib/faults/active/partition.ts'
 import { fetchText, readText, type TextResponse } from '../../lib/platform/connections/http-text.ts'
@@ -18,7 +22,7 @@ import { type OperationRequest, operationTimeoutMs, type RecoveryPlan } from './
 import type { ClusterStatus } from './cluster-status.ts'
 import { type ControlFile, readControlFile } from '../state/directory/control-file.ts'
 import type { Acted } from './fault-commands.ts'
-import type { Action } from '../../lib/faults/actions.ts'
+import type { ProcessAction } from '../../lib/faults/actions.ts'
 import { decodeChange, type WireChange } from './wire-fault.ts'
 
 type ControlPlatform = Pick<Platform, 'clock' | 'files' | 'processes' | 'network'>
@@ -31,13 +35,13 @@ export interface ControlClient extends ScheduledFaults {
   status(): Promise<ClusterStatus>
   operate(request: OperationRequest): Promise<string>
   planRecovery(): Promise<RecoveryPlan>
-  act(action: Action, target: string): Promise<Acted>
+  act(action: ProcessAction, target: string): Promise<Acted>
   /** Hits all targets at one instant. @throws CliError E_OPERATION up to release 0.7.0 */
-  actOnAll(action: Action, targets: readonly string[]): Promise<readonly Acted[]>
+  actOnAll(action: ProcessAction, targets: readonly string[]): Promise<readonly Acted[]>
   /** The partition lasts until its name, or any name in its groups, is healed. */
   partition(groups: GroupNames): Promise<Acted>
   /** The impairment survives restarts, until it is removed or one of its members is healed. */
-  impair(impairment: Impairment | Partition): Promise<ActiveImpairment>
+  impair(impairment: Impairment | NetworkPartition): Promise<ActiveImpairment>
   /** Removes these impairments (default: all). @returns how many frames, syncs and timers they affected */
   clear(ids?: readonly number[]): Promise<number>
   /** The dashboard's stream, until `signal` aborts or the cluster stops. */

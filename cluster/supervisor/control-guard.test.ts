@@ -1,13 +1,13 @@
 import t from 'tap'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
-import { refusalOf } from './control-guard.ts'
+import { controlRefusalOf } from './control-guard.ts'
 
 const { crypto } = createNodePlatform({ component: 'test', logLevel: 'silent' })
 
 function statusOf(line: string, changed: Record<string, string> = {}): number {
   const [method = '', url = ''] = line.split(' ')
   const headers = { host: '127.0.0.1:4000', authorization: 'Bearer right', ...changed }
-  return refusalOf({ method, url, headers }, { token: 'right', crypto })?.status ?? 200
+  return controlRefusalOf({ method, url, headers }, { token: 'right', crypto })?.status ?? 200
 }
 
 void t.test("everything but the page's files needs the token", async (t) => {

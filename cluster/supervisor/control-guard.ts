@@ -9,7 +9,7 @@ import { toHex } from '../../lib/platform/encoding/hex.ts'
 import type { HttpRequest } from '../../lib/platform/network.ts'
 
 /** Undefined if the request is allowed. */
-export function refusalOf(
+export function controlRefusalOf(
   { method, url, headers }: Pick<HttpRequest, 'method' | 'url' | 'headers'>,
   { token, crypto }: { readonly token: string; readonly crypto: Pick<Crypto, 'digest'> },
 ): { readonly status: number; readonly message: string } | undefined {

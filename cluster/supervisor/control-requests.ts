@@ -1,7 +1,7 @@
 /** Reads the requests of the control port and of the machine API. */
-import { type Action, actions } from '../../lib/faults/actions.ts'
+import { type ProcessAction, actions } from '../../lib/faults/actions.ts'
 import type { GroupNames } from '../../lib/faults/active/partition.ts'
-import { flawOf, type UntimedFault } from '../../lib/faults/fault.ts'
+import { faultFlawOf, type UntimedFault } from '../../lib/faults/fault.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { readText } from '../../lib/platform/connections/http-text.ts'
 import type { HttpRequest } from '../../lib/platform/network.ts'
@@ -9,7 +9,7 @@ import { CliError } from '../../lib/component/cli-error.ts'
 
 const requestBytesMax = 64 * 1024
 
-export function parseAct(parsed: unknown): { action: Action; target: string } {
+export function parseAct(parsed: unknown): { action: ProcessAction; target: string } {
   if (typeof parsed === 'object' && parsed !== null && 'action' in parsed && 'target' in parsed) {
     const action = actions.find((known) => known === parsed.action)
     if (action !== undefined && typeof parsed.target === 'string') return { action, target: parsed.target }
@@ -32,7 +32,7 @@ export function parseGroups(parsed: unknown): GroupNames {
 }
 
 export function parseFaults(parsed: unknown): readonly UntimedFault[] {
-  const found = Array.isArray(parsed) ? parsed.map((one) => flawOf(one)).find(Boolean) : typeof parsed
+  const found = Array.isArray(parsed) ? parsed.map((one) => faultFlawOf(one)).find(Boolean) : typeof parsed
   if (Array.isArray(parsed) && found === undefined) return parsed
   throw new CliError({ code: 'E_USAGE', message: 'POST /begin needs a list of faults', found })
 }

@@ -1,6 +1,6 @@
 /** Carries out `kill`, `start`, `heal` and the like: resolves roles, and acts here or on another machine. */
 import { CliError } from '../../lib/component/cli-error.ts'
-import type { Action } from '../../lib/faults/actions.ts'
+import type { ProcessAction } from '../../lib/faults/actions.ts'
 import * as commands from '../../lib/faults/active/commands.ts'
 import { type FaultTarget, isMember, parseTarget, processesOf } from '../../lib/faults/active/fault-target.ts'
 import type { GroupNames } from '../../lib/faults/active/partition.ts'
@@ -14,7 +14,7 @@ import type { Supervisor } from './supervisor.ts'
 
 /** The result of an action. */
 export interface Acted {
-  readonly action: Action
+  readonly action: ProcessAction
   readonly name: string
   readonly kind: ProcessKind | FaultTarget['kind'] | 'cluster'
   /** False if the target was in that state already. Absent before release 0.7.0. */
@@ -32,14 +32,18 @@ export interface Acted {
 }
 
 /** `target` is as for `targetsOf`. `heal` also takes `all`. @throws CliError */
-export async function act(supervisor: Supervisor, action: Action, target: string): Promise<Acted> {
+export async function runFaultCommand(
+  supervisor: Supervisor,
+  action: ProcessAction,
+  target: string,
+): Promise<Acted> {
   return defined((await actOnAll(supervisor, action, [target]))[0], target)
 }
 
 /** The targets on this host are hit at one instant. @throws CliError */
 export async function actOnAll(
   supervisor: Supervisor,
-  action: Action,
+  action: ProcessAction,
   targets: readonly string[],
 ): Promise<readonly Acted[]> {
   const needsStatus = targets.some((target) => isRole(target) || isMember(target))
@@ -56,16 +60,19 @@ export async function actOnAll(
 }
 
 /** The groups name no roles. @throws CliError */
-export async function partition({ platform, faults }: Supervisor, groups: GroupNames): Promise<Acted> {
+export async function runPartitionCommand(
+  { platform, faults }: Supervisor,
+  groups: GroupNames,
+): Promise<Acted> {
   const atMs = platform.clock.wallMs()
-  const name = await commands.partition(faults, groups).catch(rethrowRefusal)
+  const name = await commands.beginPartition(faults, groups).catch(rethrowRefusal)
   platform.log.info(`${name} begins, as requested`, { groups: JSON.stringify(groups) })
   return { action: 'cut', name, kind: 'partition', changed: true, atMs, pid: null, role: null, term: null }
 }
 
 async function actHere(
   supervisor: Supervisor,
-  action: Action,
+  action: ProcessAction,
   names: readonly string[],
   status?: ClusterStatus,
 ): Promise<readonly Acted[]> {
@@ -82,7 +89,7 @@ async function actHere(
   for (const { kind, name } of targets) if (kind === 'process') processNamed(cluster, name)
   if (action === 'start')
     for (const name of targets.flatMap((one) => processesOf(layout, one))) requireStartable(supervisor, name)
-  const results = await commands.act(faults, action, names)
+  const results = await commands.applyAction(faults, action, names)
   // A process without a fault may be waiting for its next restart.
   if (action === 'start') await supervisor.start(({ name }) => names.includes(name))
   return results.map(({ name, kind, atMs = base.atMs, evidence, ...result }): Acted => {

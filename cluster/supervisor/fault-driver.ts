@@ -1,7 +1,7 @@
 /** Brings a supervisor's processes to the state that its list of faults wants. */
 import type { ActiveFault, ParsedFault, TargetedFault } from '../../lib/faults/active/active-fault.ts'
 import type { FaultDriver, Outcomes, WatchedFault } from '../../lib/faults/active/active-faults.ts'
-import { type FaultTarget, isOnNode, type Layout } from '../../lib/faults/active/fault-target.ts'
+import { type FaultTarget, isOnNode, type ProcessLayout } from '../../lib/faults/active/fault-target.ts'
 import {
   admitWithSimulatedPods,
   applyOnceToSimulatedPods,
@@ -22,12 +22,12 @@ import {
   processNamed,
   type ProcessSpec,
 } from '../definition/cluster-file.ts'
-import { layoutOf } from '../definition/machines.ts'
+import { processLayoutOf } from '../definition/machines.ts'
 import { actOn, healthUrl } from '../host/health/health-client.ts'
 import type { SupervisedProcess } from '../host/supervised-process.ts'
 import { KernelFaults } from '../network/kernel-faults.ts'
 import { withApi } from '../state/store/admin-clients.ts'
-import { membersOf } from '../state/store/store-members.ts'
+import { memberAddressesOf } from '../state/store/store-members.ts'
 import { serversOf } from './process-arguments.ts'
 import { holdPorts, holdSockets } from './silent-ports.ts'
 
@@ -73,8 +73,8 @@ export class SupervisorDriver implements FaultDriver {
     this.#applied = wantedState(this.layout(), [])
   }
 
-  layout(): Layout {
-    return layoutOf(this.#options.cluster)
+  layout(): ProcessLayout {
+    return processLayoutOf(this.#options.cluster)
   }
 
   identify(target: FaultTarget): Promise<string | undefined> {
@@ -246,7 +246,7 @@ export class SupervisorDriver implements FaultDriver {
     const spec = cluster.processes.find((one) => one.name === name)
     const peers =
       spec?.kind === 'store'
-        ? Object.fromEntries(membersOf(cluster).map((one) => [one.name, new URL(one.peerUrl).host]))
+        ? Object.fromEntries(memberAddressesOf(cluster).map((one) => [one.name, new URL(one.peerUrl).host]))
         : serversOf(cluster, spec)
     if (name === 'supervisor') {
       this.balancerLinks = { ...share, peers }

@@ -1,6 +1,6 @@
 /** Lists a supervisor's processes in `run/`: for its successor, and for their mirror pods in kube-system. */
 import type { ContainerState } from '../../lib/api/types.ts'
-import type { HostProcess } from '../../kubelet/index.ts'
+import type { HostProcessEntry } from '../../kubelet/index.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
@@ -16,7 +16,7 @@ import { recordChildren } from '../host/orphans.ts'
 import type { RecordedChild } from '../host/ownership.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
 import { machinesOf, machineWith } from '../definition/machines.ts'
-import { nodeNameOf } from '../definition/node-identity.ts'
+import { nodeNameOfId } from '../definition/node-identity.ts'
 import type { Watchdog } from './watchdog.ts'
 
 interface Listing extends RelaySource {
@@ -96,9 +96,9 @@ export function mirrorNodeOf(cluster: ClusterFile, spec: ProcessSpec): string | 
 function hostProcessesOf(
   dir: string,
   { cluster, metricsToken, views, epochMs }: Listing,
-): readonly HostProcess[] {
+): readonly HostProcessEntry[] {
   return views
-    .map((view): HostProcess | undefined => {
+    .map((view): HostProcessEntry | undefined => {
       const spec = processNamed(cluster, view.name)
       const { name, kind } = spec
       const node = mirrorNodeOf(cluster, spec)
@@ -107,7 +107,7 @@ function hostProcessesOf(
         name,
         component: kind === 'store' || kind === 'front' ? kind : `kube-${kind}`,
         tier: kind === 'proxy' ? 'node' : 'control-plane',
-        nodeName: nodeNameOf(cluster, node),
+        nodeName: nodeNameOfId(cluster, node),
         address: cluster.network?.bridgeAddress,
         annotations: scrapeAnnotationsOf({ cluster, metricsToken }, spec),
         image: `skedia.local/${kind}:${cluster.skediaVersion}`,

@@ -3,7 +3,7 @@ import { closeSync, openSync, readdirSync, readFileSync, statSync, writeFileSync
 import { createNodeDisk } from '../../lib/platform/node/disk.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { FakeFiles } from '../host/testing/fakes.ts'
-import { lastFailure, lastLines, logBytesMax, renderLogLine, rotateLogs } from './log-files.ts'
+import { lastFailure, lastLines, processLogBytesMax, renderLogLine, rotateLogs } from './log-files.ts'
 
 const line = (fields: Record<string, unknown>) =>
   JSON.stringify({ level: 'info', time: '2026-01-01T10:20:30.456Z', component: 'm1', pid: 7, ...fields })
@@ -56,7 +56,7 @@ void t.test('without an error, the last logged problem is used', async (t) => {
 void t.test('a log is rotated while its process keeps it open', async (t) => {
   const directory = t.testdir()
   const log = openSync(`${directory}/m1.log`, 'a', 0o600)
-  writeSync(log, Buffer.alloc(logBytesMax + 1))
+  writeSync(log, Buffer.alloc(processLogBytesMax + 1))
   writeFileSync(`${directory}/a1.log`, 'small')
   rotateLogs({ files: createNodeFiles(), disk: createNodeDisk() }, directory)
   writeSync(log, 'later')
@@ -64,5 +64,5 @@ void t.test('a log is rotated while its process keeps it open', async (t) => {
   t.same(readdirSync(directory), ['a1.log', 'm1.log', 'm1.log.1'])
   t.equal(readFileSync(`${directory}/m1.log`, 'utf8'), 'later')
   const { size, mode } = statSync(`${directory}/m1.log.1`)
-  t.same([size, mode & 0o777], [logBytesMax + 1, 0o600])
+  t.same([size, mode & 0o777], [processLogBytesMax + 1, 0o600])
 })

@@ -4,10 +4,10 @@ import { parseTime } from '../../lib/platform/clock.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import type { Observation } from './observation.ts'
+import type { ProcessObservation } from './observation.ts'
 
 /** A larger log is rotated to `<name>.log.1`. */
-export const logBytesMax = 16 * 1024 * 1024
+export const processLogBytesMax = 16 * 1024 * 1024
 
 /**
  * Rotates oversized logs. A process keeps its file open for appending, so the file is copied and truncated,
@@ -16,8 +16,8 @@ export const logBytesMax = 16 * 1024 * 1024
 export function rotateLogs({ files, disk }: Pick<Platform, 'files' | 'disk'>, directory: string): void {
   for (const path of files.list(directory).map((name) => `${directory}/${name}`)) {
     const { sizeBytes = 0, mode = 0o600 } = files.stat(path) ?? {}
-    if (!path.endsWith('.log') || sizeBytes <= logBytesMax) continue
-    const position = Math.max(0, sizeBytes - 2 * logBytesMax)
+    if (!path.endsWith('.log') || sizeBytes <= processLogBytesMax) continue
+    const position = Math.max(0, sizeBytes - 2 * processLogBytesMax)
     const bytes = files.readBytes(path, { position, length: sizeBytes - position })
     // Truncate before the copy is written, so that rotation works on a full disk.
     const file = disk.open(path)
@@ -52,7 +52,7 @@ export function lastFailure(
   files: Files,
   path: string,
   sinceMs = 0,
-): Pick<Observation, 'lastError' | 'lastErrorCode'> {
+): Pick<ProcessObservation, 'lastError' | 'lastErrorCode'> {
   const lines = lastLines(files, path, 20)
     .map((line) => parseLogLine(line))
     .filter(isDefined)
@@ -77,7 +77,7 @@ export function renderLogLine(line: string): string {
   return [clock, level.padEnd(5), msg, ...rest, ...(error === undefined ? [] : [`error=${error}`])].join(' ')
 }
 
-export interface LogLine {
+export interface ProcessLogLine {
   /** RFC 3339. */
   readonly time: string
   readonly level: string
@@ -89,7 +89,7 @@ export interface LogLine {
 }
 
 /** Undefined if the line is not in Skedia's log format. */
-export function parseLogLine(line: string): LogLine | undefined {
+export function parseLogLine(line: string): ProcessLogLine | undefined {
   let parsed: unknown
   try {
     parsed = JSON.parse(line)

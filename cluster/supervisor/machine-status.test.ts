@@ -1,11 +1,11 @@
 import t from 'tap'
-import type { Link } from '../../lib/faults/links.ts'
+import type { NetworkLink } from '../../lib/faults/links.ts'
 import type { ActiveFault } from '../../lib/faults/active/active-fault.ts'
 import { parsePartition } from '../../lib/faults/active/partition.ts'
-import { layoutOf } from '../definition/machines.ts'
+import { processLayoutOf } from '../definition/machines.ts'
 import { planCluster } from '../definition/cluster-plan.ts'
 import { machineStatus } from './machine-status.ts'
-import type { Observation } from './observation.ts'
+import type { ProcessObservation } from './observation.ts'
 
 const cluster = planCluster({
   ...{ name: 'blue', id: 'abc123', token: 'secret', createdAt: '', skediaVersion: '', basePort: 6443 },
@@ -20,11 +20,11 @@ function statusWith(
     links = [],
     args,
     faults = [],
-  }: { faults?: ActiveFault[]; down?: RegExp; links?: Link[]; args?: string[] },
+  }: { faults?: ActiveFault[]; down?: RegExp; links?: NetworkLink[]; args?: string[] },
   members = 2,
 ) {
   const observations = cluster.processes.map(
-    ({ name, kind }): Observation => ({
+    ({ name, kind }): ProcessObservation => ({
       view: {
         ...{ pid: 7, isPaused: false, restarts: 0, lastExit: undefined, startedMs: 0, failuresInRow: 0 },
         ...{ name, kind, args },
@@ -56,7 +56,7 @@ void t.test('an apiserver counts only for the clients that know and reach it', a
 })
 
 void t.test('a node that a partition separates from the API does not count', async (t) => {
-  const groups = parsePartition(layoutOf(cluster), [['node/n1', 'node/n2', 'node/n3'], ['api']])
+  const groups = parsePartition(processLayoutOf(cluster), [['node/n1', 'node/n2', 'node/n3'], ['api']])
   t.equal(statusWith({ faults: [{ kind: 'partition', id: 1, groups }] }).toleratesLosingMachines, 1)
 })
 

@@ -1,13 +1,13 @@
 /** The state of a cluster's machines, and how many of them it can lose. Pure. */
 import { type ClusterFile, portOf, processesOfKind } from '../definition/cluster-file.ts'
-import { layoutOf, type Machine, machinesOf } from '../definition/machines.ts'
-import { nodeNameOf } from '../definition/node-identity.ts'
-import type { Link } from '../../lib/faults/links.ts'
+import { processLayoutOf, type MachineDefinition, machinesOf } from '../definition/machines.ts'
+import { nodeNameOfId } from '../definition/node-identity.ts'
+import type { NetworkLink } from '../../lib/faults/links.ts'
 import type { ActiveFault } from '../../lib/faults/active/active-fault.ts'
 import { partitionedLinks } from '../../lib/faults/active/wanted-state.ts'
 import type { Impairment } from '../../lib/faults/impairments/impairment.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
-import { isWorking, type Observation } from './observation.ts'
+import { isWorking, type ProcessObservation } from './observation.ts'
 import type { JoinedMachineRow } from './remote-machines.ts'
 
 export interface MachineRow extends Omit<JoinedMachineRow, 'state'> {
@@ -28,7 +28,7 @@ export interface MachineStatus {
 
 interface Evidence {
   readonly cluster: ClusterFile
-  readonly observations: readonly Observation[]
+  readonly observations: readonly ProcessObservation[]
   readonly impairments?: readonly Impairment[]
   readonly faults?: readonly ActiveFault[]
   readonly machines?: readonly JoinedMachineRow[] | undefined
@@ -43,7 +43,7 @@ export function machineStatus(evidence: Evidence, toleratesLosing: number): Mach
   // Only cut links are needed here. All other faults show in the state of their processes.
   const cuts = [
     ...impairments.filter((one) => one.kind === 'cut').flatMap((one) => one.links),
-    ...partitionedLinks(layoutOf(cluster), faults),
+    ...partitionedLinks(processLayoutOf(cluster), faults),
   ]
   const canLose = (count: number) =>
     subsetsOf(controlPlane, count).every((lost) => worksWithout(evidence, cuts, lost))
@@ -65,8 +65,8 @@ export function apiserversUnknownTo(cluster: ClusterFile, { args }: ProcessView)
 /** Whether kubectl, a controller-manager, a scheduler and a kubelet would still have a path to the store. */
 function worksWithout(
   { cluster, observations }: Evidence,
-  cuts: readonly Link[],
-  lost: readonly Machine[],
+  cuts: readonly NetworkLink[],
+  lost: readonly MachineDefinition[],
 ): boolean {
   const gone = new Set(lost.flatMap(({ processes }) => processes))
   const left = (kind: string) =>
@@ -90,8 +90,11 @@ function worksWithout(
   )
 }
 
-function rowOf({ cluster, observations, machines: joined }: Evidence, machine: Machine): MachineRow {
-  const node = nodeNameOf(cluster, machine.name)
+function rowOf(
+  { cluster, observations, machines: joined }: Evidence,
+  machine: MachineDefinition,
+): MachineRow {
+  const node = nodeNameOfId(cluster, machine.name)
   const reported = joined?.find((row) => row.node === node)
   if (reported) return { ...machine, ...reported }
   const address = cluster.processes.find(({ name }) => name === machine.name)?.host ?? ''
@@ -99,7 +102,7 @@ function rowOf({ cluster, observations, machines: joined }: Evidence, machine: M
   return { ...machine, address, node, state: stateOf(own), version: cluster.skediaVersion }
 }
 
-function stateOf(processes: readonly Observation[]): MachineRow['state'] {
+function stateOf(processes: readonly ProcessObservation[]): MachineRow['state'] {
   const running = processes.filter(({ view }) => view.phase !== 'down')
   if (running.length === 0) return 'down'
   if (running.every(({ view }) => view.isPaused)) return 'paused'

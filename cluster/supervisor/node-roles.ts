@@ -3,7 +3,7 @@ import type { Node } from '../../lib/api/types.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import type { ClusterFile } from '../definition/cluster-file.ts'
 import { machinesOf } from '../definition/machines.ts'
-import { nodeNameOf } from '../definition/node-identity.ts'
+import { nodeNameOfId } from '../definition/node-identity.ts'
 import type { AdminRequest } from './admin-requests.ts'
 
 const roleLabel = 'node-role.kubernetes.io/control-plane'
@@ -14,7 +14,7 @@ export async function ensureNodeRoles(request: AdminRequest, cluster: ClusterFil
     .filter(
       ({ name, role }) => role === 'control-plane' && cluster.processes.some((one) => one.name === name),
     )
-    .map(({ name }) => nodeNameOf(cluster, name))
+    .map(({ name }) => nodeNameOfId(cluster, name))
   for (const node of nodes) {
     const path = `/api/v1/nodes/${node}`
     // An unavailable API, or a node that has not registered, has its own problem in `status`.

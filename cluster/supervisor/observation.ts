@@ -5,7 +5,7 @@ import type { Impairment } from '../../lib/faults/impairments/impairment.ts'
 import type { ProcessView } from '../host/supervised-process.ts'
 import type { MemberDetail } from '../../store/startup/member-detail.ts'
 
-export interface Observation {
+export interface ProcessObservation {
   readonly view: ProcessView
   /** Undefined if the process did not respond. */
   readonly health: HealthStatus | undefined
@@ -31,7 +31,7 @@ export interface Observation {
 export type { MemberDetail }
 
 /** Undefined unless the process is a store member that responded. */
-export function memberStatusOf(one: Observation): MemberDetail | undefined {
+export function memberStatusOf(one: ProcessObservation): MemberDetail | undefined {
   const detail = one.health?.detail
   return isMemberStatus(detail) ? detail : undefined
 }
@@ -47,10 +47,10 @@ function isMemberStatus(value: unknown): value is MemberStatus {
 }
 
 /** Whether the process can do its job. One that was just isolated may still report itself as ready. */
-export function isWorking({ health, isCut }: Observation): boolean {
+export function isWorking({ health, isCut }: ProcessObservation): boolean {
   return health?.ready === true && !isCut
 }
 
-export function isStalled({ health }: Observation): boolean {
+export function isStalled({ health }: ProcessObservation): boolean {
   return health?.problems?.some(({ code }) => code === 'process-stalled') ?? false
 }

@@ -1,6 +1,6 @@
 /** The request and response types of the supervisor's operations. */
 
-export const operationNames = [
+export const supervisorOperationNames = [
   'machine remove',
   'member add',
   'member remove',
@@ -13,7 +13,7 @@ export const operationNames = [
 ] as const
 
 export interface OperationRequest {
-  readonly operation: (typeof operationNames)[number]
+  readonly operation: (typeof supervisorOperationNames)[number]
   readonly target?: string | undefined
   readonly force?: boolean | undefined
   /** For each step. Default: a limit that suits the step. */

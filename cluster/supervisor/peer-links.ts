@@ -1,16 +1,16 @@
 /** What the members' probes (`store/startup/peer-probes.ts`) say about the links between them. */
-import type { Problem } from '../../lib/component/problem.ts'
+import type { ReportedProblem } from '../../lib/component/problem.ts'
 import type { Impairment } from '../../lib/faults/impairments/impairment.ts'
-import type { Link } from '../../lib/faults/links.ts'
+import type { NetworkLink } from '../../lib/faults/links.ts'
 import { type Clock, sleep } from '../../lib/platform/clock.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
-import { memberStatusOf, type Observation } from './observation.ts'
+import { memberStatusOf, type ProcessObservation } from './observation.ts'
 import { isDiverged, isForked, isRefused } from './quorum-diagnosis.ts'
 import { canVote } from './tolerance.ts'
 
 interface SilentLink {
-  readonly link: Link
+  readonly link: NetworkLink
   /** False while a probe may still get its response. */
   readonly isBlocked: boolean
 }
@@ -21,7 +21,7 @@ const pollMsMax = 100
 
 /** The links between running members that carry nothing, although no known fault is in the way. */
 export function silentLinks(
-  observations: readonly Observation[],
+  observations: readonly ProcessObservation[],
   impairments: readonly Impairment[],
 ): readonly SilentLink[] {
   const members = observations
@@ -41,7 +41,7 @@ export function silentLinks(
           ...(one.silentPeers ? [one.silentPeers[other.id]] : []),
           ...(other.silentPeers ? [other.silentPeers[one.id]] : []),
         ]
-        const link: Link = [one.name, other.name]
+        const link: NetworkLink = [one.name, other.name]
         if (reports.length === 0 || reports.includes(undefined) || !canVote(impairments, link))
           return undefined
         return { link, isBlocked: !reports.includes('pending') }
@@ -56,9 +56,12 @@ export function silentLinks(
  */
 export async function awaitProbes(
   clock: Clock,
-  first: { readonly observations: readonly Observation[]; readonly impairments: readonly Impairment[] },
-  observeAgain: (one: Observation) => Promise<Observation>,
-): Promise<readonly Observation[]> {
+  first: {
+    readonly observations: readonly ProcessObservation[]
+    readonly impairments: readonly Impairment[]
+  },
+  observeAgain: (one: ProcessObservation) => Promise<ProcessObservation>,
+): Promise<readonly ProcessObservation[]> {
   const startMs = clock.monotonicMs()
   let { observations } = first
   for (let pauseMs = 1; ; pauseMs = Math.min(4 * pauseMs, pollMsMax)) {
@@ -72,7 +75,10 @@ export async function awaitProbes(
   }
 }
 
-export function blockedLinkProblem(link: Link, addressOf: (name: string) => string | undefined): Problem {
+export function blockedLinkProblem(
+  link: NetworkLink,
+  addressOf: (name: string) => string | undefined,
+): ReportedProblem {
   const places = new Set(link.map((name) => (addressOf(name) ? `on ${addressOf(name)}; ` : '')))
   return {
     code: 'member-link-blocked',

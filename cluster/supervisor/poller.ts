@@ -8,7 +8,7 @@ import { type EtcdEndpointView, openEtcdEngine } from '../state/store/etcd-engin
 import { hasMemberData } from '../state/store/member-data.ts'
 import type { SupervisedProcesses, SupervisorDriver } from './fault-driver.ts'
 import { lastFailure } from './log-files.ts'
-import { memberStatusOf, type Observation } from './observation.ts'
+import { memberStatusOf, type ProcessObservation } from './observation.ts'
 import { awaitProbes } from './peer-links.ts'
 
 /** From this slowdown on, a process that is silent is probably just waiting for a CPU. */
@@ -32,14 +32,14 @@ export class Poller {
     return this.#supervised.platform.clock.slowdown() >= starvedSlowdown
   }
 
-  async observe(kinds?: readonly ProcessKind[]): Promise<readonly Observation[]> {
+  async observe(kinds?: readonly ProcessKind[]): Promise<readonly ProcessObservation[]> {
     const selected = this.#supervised.cluster.processes.filter(({ kind }) => kinds?.includes(kind) ?? true)
     const observations = await Promise.all(selected.map((spec) => this.#observeOne(spec)))
     return this.isStarved ? observations.map((one) => ({ ...one, isStarved: true })) : observations
   }
 
   /** Also awaits the probes between this machine's members. Other machines send theirs in heartbeats. */
-  async observeWithProbes(faults: ActiveFaults): Promise<readonly Observation[]> {
+  async observeWithProbes(faults: ActiveFaults): Promise<readonly ProcessObservation[]> {
     const observations = await this.observe()
     const partitioned = { kind: 'cut', links: partitionedLinks(faults.layout, faults.list()) } as const
     const impairments = [...faults.impairments(), partitioned]
@@ -57,7 +57,7 @@ export class Poller {
     await this.#etcd?.close()
   }
 
-  async #observeOne(spec: ProcessSpec): Promise<Observation> {
+  async #observeOne(spec: ProcessSpec): Promise<ProcessObservation> {
     const { platform, dir, health: client } = this.#supervised
     const { name, kind } = spec
     const process = this.#supervised.process(name)

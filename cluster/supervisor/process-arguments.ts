@@ -9,7 +9,7 @@ import {
   type ClusterPaths,
   type EtcdEngine,
   type NodeNetworkSpec,
-  numberOf,
+  processNumberOf,
   portOf,
   processesOfKind,
   type ProcessSpec,
@@ -19,13 +19,13 @@ import { etcdFlags } from '../state/store/etcd-engine.ts'
 import { mirrorNodeOf } from './host-processes.ts'
 import { subnetOf, podCidrOf } from '../definition/address-ranges.ts'
 import { argumentsOf, listeningFlagOf } from '../definition/extra-args.ts'
-import { nodeNameOf } from '../definition/node-identity.ts'
+import { nodeNameOfId } from '../definition/node-identity.ts'
 import { componentV8Flags } from '../definition/memory-settings.ts'
 import { hostAddressOf } from '../network/network-plan.ts'
 import { cgroupOf } from '../network/node-cleanup.ts'
 import { nodeSettingsFlags } from '../../kubelet/startup/node-settings.ts'
 import { nodeTunnelOf } from '../network/rootless/node-tunnel.ts'
-import { memberAddressOf, membershipFlags, membersOf } from '../state/store/store-members.ts'
+import { memberAddressOf, membershipFlags, memberAddressesOf } from '../state/store/store-members.ts'
 import type { CommandLine } from '../host/supervised-process.ts'
 
 export interface ArgumentsInput {
@@ -69,7 +69,8 @@ export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): Command
 function localMasterFlags(cluster: ClusterFile, spec: ProcessSpec): readonly string[] {
   // The kubelet of the fake nodes has no `node`, and is on no machine.
   const isClient = spec.node !== undefined || spec.kind === 'controller-manager' || spec.kind === 'scheduler'
-  const server = cluster.shape.hasMachines && isClient && serversOf(cluster, spec)[`a${numberOf(spec.name)}`]
+  const server =
+    cluster.shape.hasMachines && isClient && serversOf(cluster, spec)[`a${processNumberOf(spec.name)}`]
   return server ? [`--local-master=https://${server}`] : []
 }
 
@@ -207,7 +208,7 @@ function aliasFlags({ network, basePort }: ClusterFile, spec: ProcessSpec): read
 
 function ownStore(cluster: ClusterFile, pki: string): EtcdEngine {
   return {
-    servers: membersOf(cluster).map(({ client }) => `skedia://${formatAddress(client)}`),
+    servers: memberAddressesOf(cluster).map(({ client }) => `skedia://${formatAddress(client)}`),
     caFile: `${pki}/store-ca.crt`,
     certificateFile: `${pki}/apiserver-store.crt`,
     keyFile: `${pki}/apiserver-store.key`,
@@ -254,7 +255,7 @@ function kubeletFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string
           ...(cluster.hasOwnNodeState ? [`--local-node-id=${cluster.id}-${spec.node}`] : []),
           policyFlag,
         ]
-      : [`--pod-cidr=${subnetOf(podCidrOf(0, cluster.ranges), numberOf(spec.node) - 1)}`]),
+      : [`--pod-cidr=${subnetOf(podCidrOf(0, cluster.ranges), processNumberOf(spec.node) - 1)}`]),
     ...dnsFlags(input, spec),
     ...nodeSettingsFlags(cluster.nodeSettings),
     `--pod-manifest-path=${paths.manifests}/${spec.node}`,
@@ -271,7 +272,7 @@ function identityFlags(cluster: ClusterFile, id: string): readonly string[] {
   const { labels, taints = [] } = cluster.nodeIdentities?.[id] ?? {}
   const pairs = Object.entries({ ...labels, [machineLabel]: cluster.id }).map((pair) => pair.join('='))
   return [
-    `--hostname-override=${nodeNameOf(cluster, id)}`,
+    `--hostname-override=${nodeNameOfId(cluster, id)}`,
     `--node-labels=${pairs.join(',')}`,
     ...(taints.length > 0 ? [`--register-with-taints=${taints.join(',')}`] : []),
   ]
@@ -295,7 +296,7 @@ function proxyFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string[]
   const { cluster } = input
   return [
     ...clientFlags(input, spec.name, apiserverUrls(cluster, hostSeenFrom(cluster))),
-    `--hostname-override=${nodeNameOf(cluster, spec.node ?? spec.name)}`,
+    `--hostname-override=${nodeNameOfId(cluster, spec.node ?? spec.name)}`,
     `--proxy-mode=${cluster.network ? 'nftables' : 'none'}`,
     ...(cluster.network
       ? [
@@ -347,7 +348,7 @@ function frontFlags(input: ArgumentsInput): readonly string[] {
       ? [`--state-file=${input.paths.run}/f1-ports.json`, `--bridge-address=${cluster.network.bridgeAddress}`]
       : []),
     ...(cluster.publishAddress ? [`--publish-address=${cluster.publishAddress}`] : []),
-    ...(cluster.machine ? [`--node-name=${nodeNameOf(cluster, `n${cluster.machine.number}`)}`] : []),
+    ...(cluster.machine ? [`--node-name=${nodeNameOfId(cluster, `n${cluster.machine.number}`)}`] : []),
     // A proxy's permissions are sufficient for publishing ports.
     ...(cluster.network && proxy ? clientFlags(input, proxy.name, apiserverUrls(cluster, '127.0.0.1')) : []),
   ]
@@ -380,7 +381,9 @@ function apiserverUrls(cluster: ClusterFile, host: string): string {
  */
 export function serversOf(cluster: ClusterFile, spec?: ProcessSpec): Readonly<Record<string, string>> {
   if (spec?.kind === 'apiserver')
-    return Object.fromEntries(membersOf(cluster).map(({ name, client }) => [name, formatAddress(client)]))
+    return Object.fromEntries(
+      memberAddressesOf(cluster).map(({ name, client }) => [name, formatAddress(client)]),
+    )
   const host = spec?.node === undefined ? '127.0.0.1' : hostSeenFrom(cluster)
   return Object.fromEntries([
     ...processesOfKind(cluster, 'apiserver').map((one) => [one.name, `${host}:${portOf(one, 'secure')}`]),

@@ -3,7 +3,7 @@
  * verdict `lost` needs proof: every member that does not respond is known to have lost its data. Pure.
  */
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import { memberStatusOf, type Observation } from './observation.ts'
+import { memberStatusOf, type ProcessObservation } from './observation.ts'
 
 export interface QuorumDiagnosis {
   /**
@@ -15,16 +15,16 @@ export interface QuorumDiagnosis {
   readonly majority: number
   /** The number of voters that respond and are not isolated. */
   readonly responding: number
-  readonly missing: readonly Observation[]
+  readonly missing: readonly ProcessObservation[]
 }
 
-export function diagnoseQuorum(members: readonly Observation[]): QuorumDiagnosis {
+export function diagnoseQuorum(members: readonly ProcessObservation[]): QuorumDiagnosis {
   const voters = votersAmong(members)
   const majority = Math.floor(voters.length / 2) + 1
   const up = members.filter((one) => memberStatusOf(one) && !one.isCut && !isForked(one))
   const responding = up.filter(({ view }) => voters.includes(view.name)).length
   // A member that is yet to join has no data, and needs a quorum to get any.
-  const canHelp = (one: Observation) =>
+  const canHelp = (one: ProcessObservation) =>
     !lossOf(one) && !isForked(one) && (one.hasData !== false || voters.includes(one.view.name))
   const missing = members.filter((one) => !up.includes(one) && canHelp(one))
   const hasData =
@@ -43,7 +43,7 @@ export function diagnoseQuorum(members: readonly Observation[]): QuorumDiagnosis
 }
 
 /** The voters, according to the member that has applied the most entries. */
-export function votersAmong(members: readonly Observation[]): readonly string[] {
+export function votersAmong(members: readonly ProcessObservation[]): readonly string[] {
   const statuses = members.map((one) => memberStatusOf(one)).filter(isDefined)
   const [newest] = statuses.toSorted((one, other) => other.appliedIndex - one.appliedIndex)
   return (
@@ -52,7 +52,7 @@ export function votersAmong(members: readonly Observation[]): readonly string[] 
 }
 
 /** Why a member that does not respond can never serve again with its directory, if that is known. */
-export function lossOf(one: Observation): 'wiped' | 'removed' | 'corrupt' | undefined {
+export function lossOf(one: ProcessObservation): 'wiped' | 'removed' | 'corrupt' | undefined {
   if (one.isUnreachable || memberStatusOf(one)) return undefined
   const code = errorCodeOf(one)
   if (one.hasData === false && (!one.isJoining || code === 'E_JOIN_ID_USED')) return 'wiped'
@@ -62,11 +62,11 @@ export function lossOf(one: Observation): 'wiped' | 'removed' | 'corrupt' | unde
 }
 
 /** Whether the other members refuse this one as a peer. */
-export function isRefused(one: Observation): boolean {
+export function isRefused(one: ProcessObservation): boolean {
   return ['E_RAFT_OTHER_STORE', 'E_JOIN', 'E_JOIN_ID_USED'].includes(errorCodeOf(one))
 }
 
-function errorCodeOf(one: Observation): string {
+function errorCodeOf(one: ProcessObservation): string {
   return isHeldDown(one) ? '' : (one.lastErrorCode ?? '')
 }
 
@@ -74,17 +74,17 @@ function errorCodeOf(one: Observation): string {
  * Whether a member has halted because its history differs from a leader's. It responds, but never votes
  * again.
  */
-export function isForked(one: Observation): boolean {
+export function isForked(one: ProcessObservation): boolean {
   return memberStatusOf(one)?.forkIndex !== undefined
 }
 
 /** Whether a member's data is known to differ from that of others, through a fork or otherwise. */
-export function isDiverged(one: Observation): boolean {
+export function isDiverged(one: ProcessObservation): boolean {
   const status = memberStatusOf(one)
   return status?.alarms?.includes(`corrupt ${status.id}`) ?? false
 }
 
 /** Whether the user stopped, paused or isolated the process. Errors in its log are then out of date. */
-export function isHeldDown({ view, isCut }: Observation): boolean {
+export function isHeldDown({ view, isCut }: ProcessObservation): boolean {
   return isCut || view.isPaused || view.phase === 'down' || view.phase === 'stopped'
 }

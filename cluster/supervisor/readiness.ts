@@ -13,12 +13,12 @@ import { type ClusterFile, isWorker, type ProcessKind } from '../definition/clus
 import { endpointOf } from '../definition/configuration.ts'
 import { etcdReadyText } from '../state/store/etcd-engine.ts'
 import { fetchText } from '../../lib/platform/connections/http-text.ts'
-import { memberStatusOf, type Observation } from './observation.ts'
+import { memberStatusOf, type ProcessObservation } from './observation.ts'
 import { idleStopwatch } from '../host/start-deadline.ts'
 import { failuresMax } from '../host/supervised-process.ts'
 import { isDiverged } from './quorum-diagnosis.ts'
 import type { Supervisor } from './supervisor.ts'
-import { nodeNameOf } from '../definition/node-identity.ts'
+import { nodeNameOfId } from '../definition/node-identity.ts'
 
 const followTimeoutMinMs = 5_000
 const slowStartMs = 5_000
@@ -26,11 +26,11 @@ const slowStartMs = 5_000
 const pollMs = 120
 
 /** A startup stage. `reached` returns its summary once it is complete. */
-export interface Stage {
+export interface StartupStage {
   readonly name: string
   /** Only these kinds of process are polled, to leave CPU time for startup. */
   readonly kinds: readonly ProcessKind[]
-  readonly reached: (observations: readonly Observation[]) => Promise<string | undefined>
+  readonly reached: (observations: readonly ProcessObservation[]) => Promise<string | undefined>
 }
 
 export interface ReadinessOptions {
@@ -49,13 +49,13 @@ export interface ReadinessOptions {
 }
 
 /** `missing` names the processes or the stage that did not become ready. */
-export interface Readiness {
+export interface ClusterReadiness {
   readonly missing: readonly string[]
   readonly timedOut: boolean
 }
 
 /** Polls until every stage is complete or the timeout expires. @throws the signal's reason */
-export async function awaitReady(options: ReadinessOptions): Promise<Readiness> {
+export async function awaitReady(options: ReadinessOptions): Promise<ClusterReadiness> {
   const { platform, supervisor } = options
   const api = platform.network.httpClient({ tls: options.adminTls, connectTimeoutMs: options.timeoutMs })
   const stages = stagesOf(options, api)
@@ -108,7 +108,7 @@ export async function awaitServing({
   supervisor,
   timeoutMs,
   signal,
-}: Pick<ReadinessOptions, 'platform' | 'supervisor' | 'timeoutMs' | 'signal'>): Promise<Readiness> {
+}: Pick<ReadinessOptions, 'platform' | 'supervisor' | 'timeoutMs' | 'signal'>): Promise<ClusterReadiness> {
   const deadlineMs = clock.monotonicMs() + timeoutMs
   for (;;) {
     const { problems } = await supervisor.status()
@@ -137,10 +137,10 @@ async function detachedMembers(
   }
 }
 
-function stagesOf(options: ReadinessOptions, api: HttpClient): readonly Stage[] {
+function stagesOf(options: ReadinessOptions, api: HttpClient): readonly StartupStage[] {
   const managers = ['controller-manager', 'scheduler'] as const
   const onNodes = ['kubelet', 'proxy'] as const
-  const stages: readonly Stage[] = [
+  const stages: readonly StartupStage[] = [
     ...storeStages(options),
     {
       name: 'apiservers, front',
@@ -171,7 +171,7 @@ function stagesOf(options: ReadinessOptions, api: HttpClient): readonly Stage[] 
   return isWorker(options.cluster) ? stages.slice(-1) : stages
 }
 
-function storeStages({ cluster, supervisor }: ReadinessOptions): readonly Stage[] {
+function storeStages({ cluster, supervisor }: ReadinessOptions): readonly StartupStage[] {
   if (cluster.etcd) {
     const reached = async () => etcdReadyText((await supervisor.observeEtcd()) ?? [])
     return [{ name: 'etcd', kinds: [], reached }]
@@ -187,20 +187,20 @@ function storeStages({ cluster, supervisor }: ReadinessOptions): readonly Stage[
   ]
 }
 
-function whenReady(all: readonly Observation[], word: string): string | undefined {
+function whenReady(all: readonly ProcessObservation[], word: string): string | undefined {
   const group = all.filter((one) => !isGivenUp(one))
   if (group.length === 0 || !group.every((one) => one.health?.ready)) return undefined
   return `${group.map((one) => one.view.name).join(' ')} ${word}`
 }
 
-function votingMember(cluster: ClusterFile, [own]: readonly Observation[]): string | undefined {
+function votingMember(cluster: ClusterFile, [own]: readonly ProcessObservation[]): string | undefined {
   const status = own && memberStatusOf(own)
   return status?.leaderId && !cluster.membership?.joining
     ? `${status.name} votes in term ${status.term}`
     : undefined
 }
 
-function electedLeader(all: readonly Observation[]): string | undefined {
+function electedLeader(all: readonly ProcessObservation[]): string | undefined {
   for (const one of all) {
     const status = memberStatusOf(one)
     // A leader's first entry is a no-op, so any applied index proves that a majority has written.
@@ -212,7 +212,7 @@ function electedLeader(all: readonly Observation[]): string | undefined {
 }
 
 /** Standby replicas are ready too, so this also requires a leader of each kind. */
-function leadersOf(all: readonly Observation[], kinds: readonly ProcessKind[]): string | undefined {
+function leadersOf(all: readonly ProcessObservation[], kinds: readonly ProcessKind[]): string | undefined {
   if (whenReady(all, '') === undefined) return undefined
   const leaders = kinds.map((kind) => all.find((one) => one.view.kind === kind && one.health?.leading))
   if (leaders.some((leader) => leader === undefined)) return undefined
@@ -222,13 +222,13 @@ function leadersOf(all: readonly Observation[], kinds: readonly ProcessKind[]): 
 async function readyNodes(
   options: ReadinessOptions,
   api: HttpClient,
-  all: readonly Observation[],
+  all: readonly ProcessObservation[],
 ): Promise<string | undefined> {
   const { cluster } = options
   const wanted = [
     ...all
       .filter((one) => one.view.kind === 'kubelet' && !isGivenUp(one) && one.view.name !== 'fake')
-      .map((one) => nodeNameOf(cluster, one.view.name)),
+      .map((one) => nodeNameOfId(cluster, one.view.name)),
     ...Array.from({ length: cluster.shape.fakeNodes }, (_, index) => `fake-${index + 1}`),
   ]
   const list = await readApi(options, api, '/api/v1/nodes')
@@ -276,20 +276,20 @@ function field(value: unknown, name: string): unknown {
   return Object.entries(value).find(([key]) => key === name)?.[1]
 }
 
-function isGivenUp(one: Observation): boolean {
+function isGivenUp(one: ProcessObservation): boolean {
   return isDiverged(one) || (!one.health?.ready && one.view.failuresInRow >= failuresMax)
 }
 
 /** Without a kubelet there is no node to wait for, which must not count as a success. */
-function hasLostEveryKubelet(all: readonly Observation[]): boolean {
+function hasLostEveryKubelet(all: readonly ProcessObservation[]): boolean {
   const kubelets = all.filter(({ view }) => view.kind === 'kubelet')
   return kubelets.length > 0 && kubelets.every(isGivenUp)
 }
 
-function givenUp(all: readonly Observation[]): readonly string[] {
+function givenUp(all: readonly ProcessObservation[]): readonly string[] {
   return all.filter(isGivenUp).map((one) => one.view.name)
 }
 
-function unready(all: readonly Observation[]): readonly string[] {
+function unready(all: readonly ProcessObservation[]): readonly string[] {
   return all.filter((one) => !one.health?.ready).map((one) => one.view.name)
 }

@@ -1,9 +1,9 @@
 /** A supervisor's view of the other machines. `lifecycle/machine-api/machine-agent.ts` implements it. */
-import type { MachineRecord, MachineRole, Registry } from '../definition/cluster-file.ts'
+import type { MachineRecord, MachineRole, MachineRegistry } from '../definition/cluster-file.ts'
 import type { RotationProgress } from '../definition/rotation-goal.ts'
 import type { EtcdEndpointView } from '../state/store/etcd-engine.ts'
-import type { Problem } from '../../lib/component/problem.ts'
-import type { Observation } from './observation.ts'
+import type { ReportedProblem } from '../../lib/component/problem.ts'
+import type { ProcessObservation } from './observation.ts'
 
 export interface JoinedMachineRow {
   readonly address: string
@@ -19,8 +19,8 @@ export interface RemoteState {
   readonly machines: readonly JoinedMachineRow[]
   /** The supervisor has only just started, so a machine that it has not heard from may run. */
   readonly isNew: boolean
-  readonly observations: readonly Observation[]
-  readonly problems: readonly Problem[]
+  readonly observations: readonly ProcessObservation[]
+  readonly problems: readonly ReportedProblem[]
   /** The addresses of the machines that are replacing their store. */
   readonly rebuilding: readonly string[]
   /** The addresses of unreachable machines that were replacing their store when they last reported. */
@@ -48,5 +48,5 @@ export interface RemoteMachines {
     timeoutMs?: number,
   ): Promise<T>
   /** @throws StoreError without a quorum */
-  changeRegistry(change: (registry: Registry) => Registry, timeoutMs?: number): Promise<void>
+  changeRegistry(change: (registry: MachineRegistry) => MachineRegistry, timeoutMs?: number): Promise<void>
 }

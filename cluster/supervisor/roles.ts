@@ -1,6 +1,6 @@
 /** Applies the resolver of `lib/faults/targets.ts` to a cluster of real processes. Pure. */
 import { CliError } from '../../lib/component/cli-error.ts'
-import { isRole, type Replica, resolveTargets } from '../../lib/faults/targets.ts'
+import { isRole, type ComponentReplica, resolveTargets } from '../../lib/faults/targets.ts'
 import { UnsupportedFault } from '../../lib/faults/target.ts'
 import { parseTarget } from '../../lib/faults/active/fault-target.ts'
 import { FaultRefused, PodRefused } from '../../lib/faults/refusal.ts'
@@ -29,13 +29,17 @@ export function targetsOf(
     return cluster.processes.some((spec) => spec.name === name) ? name : nodeIdOf(cluster, name)
   }
   try {
-    return resolveTargets(status ? replicasOf(status) : [], verb, targets).map(idOf)
+    return resolveTargets(status ? componentReplicasOf(status) : [], verb, targets).map(idOf)
   } catch (error) {
     return rethrowRefusal(error)
   }
 }
 
-export function replicasOf({ members, processes, leader }: ClusterStatus): readonly Replica[] {
+export function componentReplicasOf({
+  members,
+  processes,
+  leader,
+}: ClusterStatus): readonly ComponentReplica[] {
   return [
     ...members.map(({ name, role, cut }) => ({ name, state: role, isCut: cut, isLeading: name === leader })),
     ...processes.map(({ name, state, cut, leading }) => ({

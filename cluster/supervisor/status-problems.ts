@@ -3,16 +3,16 @@ import type { Fix } from '../../lib/component/cli-error.ts'
 import { type ActiveImpairment, describeImpairment } from '../../lib/faults/impairments/impairment.ts'
 import { describeProcess } from '../../lib/faults/active/fault-target.ts'
 import type { ActiveFault } from '../../lib/faults/active/active-fault.ts'
-import { describeActive, nameOf, remedyFor } from '../../lib/faults/active/commands.ts'
-import type { Link } from '../../lib/faults/links.ts'
-import type { Problem } from '../../lib/component/problem.ts'
+import { describeActive, remedyTargetOf, remedyFor } from '../../lib/faults/active/commands.ts'
+import type { NetworkLink } from '../../lib/faults/links.ts'
+import type { ReportedProblem } from '../../lib/component/problem.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import { isStalled, isWorking, memberStatusOf, type Observation } from './observation.ts'
+import { isStalled, isWorking, memberStatusOf, type ProcessObservation } from './observation.ts'
 import { blockedLinkProblem } from './peer-links.ts'
 import { diagnoseQuorum, isDiverged, isForked, isHeldDown, isRefused, lossOf } from './quorum-diagnosis.ts'
 
 interface Evidence {
-  readonly observations: readonly Observation[]
+  readonly observations: readonly ProcessObservation[]
   readonly members: readonly { readonly name: string; readonly role: string; readonly healthy: boolean }[]
   readonly quorum: boolean
   readonly isEtcd: boolean
@@ -22,21 +22,21 @@ interface Evidence {
   readonly addressOf: (name: string) => string | undefined
   readonly impairments: readonly ActiveImpairment[]
   /** The links between members that partitions cut, and those that something outside Skedia blocks. */
-  readonly partitioned: readonly Link[]
-  readonly blocked: readonly Link[]
+  readonly partitioned: readonly NetworkLink[]
+  readonly blocked: readonly NetworkLink[]
 }
 
 /** etcd warns at the same difference. */
 const clockSkewMaxMs = 1_000
 
-export const cpuProblem: Problem = {
+export const cpuProblem: ReportedProblem = {
   code: 'cpu-shortage',
   severity: 'warning',
   message: 'this machine is short of CPU, so everything is slow',
   fixes: [{ command: 'top', why: 'find what else uses the CPU, or raise the limit of this container' }],
 }
 
-export function findProblems(evidence: Evidence): readonly Problem[] {
+export function findProblems(evidence: Evidence): readonly ReportedProblem[] {
   const { observations } = evidence
   return [
     ...quorumProblems(evidence),
@@ -53,12 +53,12 @@ export function findProblems(evidence: Evidence): readonly Problem[] {
   ]
 }
 
-export function faultProblem(fault: ActiveFault): Problem {
-  const fixes = [{ command: `skedia ${remedyFor(fault)} ${nameOf(fault)}` }]
+export function faultProblem(fault: ActiveFault): ReportedProblem {
+  const fixes = [{ command: `skedia ${remedyFor(fault)} ${remedyTargetOf(fault)}` }]
   return { code: 'fault-injected', severity: 'warning', message: describeActive(fault), fixes }
 }
 
-export function impairmentProblem(one: ActiveImpairment): Problem {
+export function impairmentProblem(one: ActiveImpairment): ReportedProblem {
   const target = 'links' in one ? one.links.flat().find((name) => name !== 'supervisor') : one.member
   const fix = { command: `skedia heal ${target}` }
   const [skew] = one.kind === 'clock-jump' ? clockSkewProblems(one.member, one.offsetMs, fix) : []
@@ -67,7 +67,7 @@ export function impairmentProblem(one: ActiveImpairment): Problem {
   )
 }
 
-function reportedProblems(one: Observation, hasQuorum: boolean): readonly Problem[] {
+function reportedProblems(one: ProcessObservation, hasQuorum: boolean): readonly ReportedProblem[] {
   const { health, isCut } = one
   const { name, kind } = one.view
   const hasKnownCause = isCut || isDiverged(one) || (!hasQuorum && kind !== 'store')
@@ -78,7 +78,7 @@ function reportedProblems(one: Observation, hasQuorum: boolean): readonly Proble
     )
 }
 
-export function clockSkewProblems(name: string, offsetMs: number, fix: Fix): readonly Problem[] {
+export function clockSkewProblems(name: string, offsetMs: number, fix: Fix): readonly ReportedProblem[] {
   if (Math.abs(offsetMs) < clockSkewMaxMs) return []
   const offset = `${Math.round(Math.abs(offsetMs) / 1000)} s ${offsetMs > 0 ? 'ahead' : 'behind'}`
   return [
@@ -86,11 +86,11 @@ export function clockSkewProblems(name: string, offsetMs: number, fix: Fix): rea
   ]
 }
 
-function quorumProblems(evidence: Evidence): readonly Problem[] {
+function quorumProblems(evidence: Evidence): readonly ReportedProblem[] {
   const { quorum, members, isEtcd, observations, addressOf } = evidence
   if (quorum) return []
   const up = members.filter(({ role }) => /leader|follower|candidate/.test(role)).length
-  const problem = (text: string, ...fixes: readonly Fix[]): readonly Problem[] => [
+  const problem = (text: string, ...fixes: readonly Fix[]): readonly ReportedProblem[] => [
     {
       code: 'no-quorum',
       severity: 'error',
@@ -106,7 +106,7 @@ function quorumProblems(evidence: Evidence): readonly Problem[] {
   if (stores.some(({ isStarved }) => isStarved) && responding + slow >= majority) return []
   if (evidence.isRebuiltElsewhere && (verdict === 'lost' || verdict === 'empty'))
     return problem('and another machine is recovering the store')
-  const fixOf = (one: Observation): Fix =>
+  const fixOf = (one: ProcessObservation): Fix =>
     one.isUnreachable ? { command: 'skedia status', why: `on ${addressOf(one.view.name)}` } : stateOf(one).fix
   switch (verdict) {
     case 'electing':
@@ -142,13 +142,13 @@ function quorumProblems(evidence: Evidence): readonly Problem[] {
 }
 
 /** Whether the process runs, and probably just responds late. */
-function isSlow(one: Observation): boolean {
+function isSlow(one: ProcessObservation): boolean {
   return (
     one.isStarved === true && one.view.phase === 'running' && !isHeldDown(one) && one.health === undefined
   )
 }
 
-function alarmProblems(one: Observation): readonly Problem[] {
+function alarmProblems(one: ProcessObservation): readonly ReportedProblem[] {
   const status = memberStatusOf(one)
   const { name } = one.view
   if (isDiverged(one))
@@ -176,14 +176,14 @@ function alarmProblems(one: Observation): readonly Problem[] {
   ]
 }
 
-function controlPlaneProblems(observations: readonly Observation[]): readonly Problem[] {
+function controlPlaneProblems(observations: readonly ProcessObservation[]): readonly ReportedProblem[] {
   const roles = [
     ['apiserver', 'no-apiserver', 'is ready', ''],
     ['controller-manager', 'no-controller-leader', 'is the leader', ', so nothing is reconciled'],
     ['scheduler', 'no-scheduler-leader', 'is the leader', ', so new pods stay Pending'],
   ] as const
   return roles
-    .map(([kind, code, state, effect]): Problem | undefined => {
+    .map(([kind, code, state, effect]): ReportedProblem | undefined => {
       const replicas = observations.filter(({ view }) => view.kind === kind)
       const stuck = replicas.find((one) => one.health?.leading && !isWorking(one))
       const first = stuck ?? replicas.find(isHeldDown) ?? replicas[0]
@@ -203,10 +203,10 @@ function controlPlaneProblems(observations: readonly Observation[]): readonly Pr
 function memberProblem(
   row: Evidence['members'][number],
   { observations, quorum }: Evidence,
-): Problem | undefined {
+): ReportedProblem | undefined {
   if (row.healthy && row.role !== 'learner') return undefined
   const { name } = row
-  const warning = (code: string, text: string, fix: Fix): Problem => ({
+  const warning = (code: string, text: string, fix: Fix): ReportedProblem => ({
     code,
     severity: 'warning',
     message: `${name} ${text}`,
@@ -228,7 +228,7 @@ function memberProblem(
   const { text, fix } = stateOf(one)
   const loss = lossOf(one)
   // A replacement needs a quorum, whose absence has its own advice.
-  const lost = (code: string, what: string): Problem => ({
+  const lost = (code: string, what: string): ReportedProblem => ({
     ...warning(code, what, fix),
     fixes: quorum ? [replaceFix(name)] : [],
   })
@@ -246,7 +246,7 @@ function replaceFix(name: string): Fix {
   return { command: `skedia member replace ${name}` }
 }
 
-function processProblem(one: Observation, hasQuorum: boolean): Problem | undefined {
+function processProblem(one: ProcessObservation, hasQuorum: boolean): ReportedProblem | undefined {
   if (
     one.view.kind === 'store' ||
     one.hasHostFault ||
@@ -264,7 +264,7 @@ function processProblem(one: Observation, hasQuorum: boolean): Problem | undefin
   }
 }
 
-function stateOf(one: Observation): { readonly text: string; readonly fix: Fix } {
+function stateOf(one: ProcessObservation): { readonly text: string; readonly fix: Fix } {
   const { view } = one
   const state = (text: string, command: string) => ({
     text,
@@ -284,10 +284,10 @@ function stateOf(one: Observation): { readonly text: string; readonly fix: Fix }
  * list again, which replacing the member would not achieve.
  */
 function forkProblem(
-  forked: Observation,
-  observations: readonly Observation[],
+  forked: ProcessObservation,
+  observations: readonly ProcessObservation[],
   addressOf: (name: string) => string | undefined,
-): Problem {
+): ReportedProblem {
   const { name } = forked.view
   const members = observations.filter(({ view }) => view.kind === 'store')
   const others = members.filter((one) => one.view.phase !== 'down' && !isForked(one))
@@ -295,7 +295,11 @@ function forkProblem(
   // A recovery is refused while there is a quorum, so `surplus` must stop. The members that stay are one
   // short of a majority, and overlap each quorum that lacks the forked member.
   const surplus = responding.slice(diagnoseQuorum(members).majority - 1)
-  const stepsTo = (purpose: string, stopped: readonly Observation[], survivor: Observation): readonly Fix[] =>
+  const stepsTo = (
+    purpose: string,
+    stopped: readonly ProcessObservation[],
+    survivor: ProcessObservation,
+  ): readonly Fix[] =>
     [...stopped, survivor].map(({ view }, index, { length }) => ({
       command: index < stopped.length ? `skedia kill ${view.name} --no-measure` : 'skedia recover',
       why: `${purpose}, step ${index + 1} of ${length}${addressOf(view.name) ? `, on ${addressOf(view.name)}` : ''}`,

@@ -14,7 +14,7 @@ import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { rebuildOperation } from '../operations/rebuild/rebuild.ts'
 import { runOperation } from '../operations/runner.ts'
 import { newEntry } from '../state/directory/journal.ts'
-import { act } from './fault-commands.ts'
+import { runFaultCommand } from './fault-commands.ts'
 import { Supervisor } from './supervisor.ts'
 import { listenControl } from '../lifecycle/control-server.ts'
 import { connectControl } from './control-client.ts'
@@ -144,30 +144,39 @@ const healthy: Replies = {
 
 void t.test('"leader" resolves to the current leader, and the result has its previous state', async (t) => {
   const { supervisor } = await running(healthy)
-  t.match(await act(supervisor, 'kill', 'leader'), { name: 'm2', kind: 'store', role: 'leader', term: 4 })
+  t.match(await runFaultCommand(supervisor, 'kill', 'leader'), {
+    name: 'm2',
+    kind: 'store',
+    role: 'leader',
+    term: 4,
+  })
   const down = supervisor.views().filter((view) => view.phase === 'down')
   t.same(
     down.map((view) => view.name),
     ['m2'],
   )
-  t.match(await act(supervisor, 'start', 'leader'), { name: 'm2' }, '"start leader" starts the killed member')
+  t.match(
+    await runFaultCommand(supervisor, 'start', 'leader'),
+    { name: 'm2' },
+    '"start leader" starts the killed member',
+  )
 })
 
 void t.test('"kill leader" fails without a leader', async (t) => {
   const { supervisor, processes } = await running({ m1: { leader: 'm2', term: 4 } })
-  await t.rejects(act(supervisor, 'kill', 'leader'), { code: 'E_NO_LEADER', exitCode: 69 })
+  await t.rejects(runFaultCommand(supervisor, 'kill', 'leader'), { code: 'E_NO_LEADER', exitCode: 69 })
   t.notOk(processes.children.some((child) => child.signals.includes('SIGKILL')))
 })
 
 void t.test('links are cut by the member itself, with the token', async (t) => {
   const { supervisor, posts } = await running(healthy)
-  await act(supervisor, 'cut', 'm1')
+  await runFaultCommand(supervisor, 'cut', 'm1')
   t.same(posts, ['m1/impair Bearer secret'])
   const status = await supervisor.status()
   t.match(status.members[0], { name: 'm1', cut: true, healthy: false })
   t.equal(status.toleratesLosing, 0)
   t.match(
-    await act(supervisor, 'heal', 'leader'),
+    await runFaultCommand(supervisor, 'heal', 'leader'),
     { name: 'm1' },
     '"heal leader" heals the partitioned member',
   )
@@ -175,13 +184,13 @@ void t.test('links are cut by the member itself, with the token', async (t) => {
 
 void t.test('a process that is cut off is not ready, and unknown targets are refused', async (t) => {
   const { supervisor } = await running({ ...healthy, a1: 'ready' })
-  await act(supervisor, 'cut', 'a1')
+  await runFaultCommand(supervisor, 'cut', 'a1')
   t.match(
     (await supervisor.status()).processes.find(({ name }) => name === 'a1'),
     { ready: false, cut: true },
   )
-  await t.rejects(act(supervisor, 'power-off', 'a1'), { code: 'E_USAGE' })
-  await t.rejects(act(supervisor, 'kill', 'm9'), { code: 'E_NO_PROCESS', found: /m1 m2 m3/ })
+  await t.rejects(runFaultCommand(supervisor, 'power-off', 'a1'), { code: 'E_USAGE' })
+  await t.rejects(runFaultCommand(supervisor, 'kill', 'm9'), { code: 'E_NO_PROCESS', found: /m1 m2 m3/ })
 })
 
 void t.test('processes stop in reverse dependency order', async (t) => {
@@ -202,8 +211,8 @@ void t.test('processes stop in reverse dependency order', async (t) => {
 
 void t.test('the end of a fault starts no member while a recovery replaces the store', async (t) => {
   const { supervisor, files } = await running(healthy)
-  await act(supervisor, 'kill', 'm3')
-  await act(supervisor, 'kill', 's1')
+  await runFaultCommand(supervisor, 'kill', 'm3')
+  await runFaultCommand(supervisor, 'kill', 's1')
   const entries = [{ intent: { kind: 'rebuild' }, isCommitted: false, completed: [] }]
   files.write(clusterPaths('/c').journal, JSON.stringify({ format: 1, entries }))
   await supervisor.faults.end(() => true)
@@ -220,8 +229,8 @@ void t.test('members whose faults end during a recovery start when that recovery
   const { supervisor } = await running(healthy)
   const { platform } = supervisor
   const managed = new ManagedCluster(trusted({ platform, dir: '/c', onNote: () => {} }), supervisor)
-  await act(supervisor, 'kill', 'm2')
-  await act(supervisor, 'kill', 'm3')
+  await runFaultCommand(supervisor, 'kill', 'm2')
+  await runFaultCommand(supervisor, 'kill', 'm3')
   const phases = () =>
     supervisor
       .views()

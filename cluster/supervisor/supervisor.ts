@@ -3,10 +3,10 @@
  * commands reach it through `lifecycle/control-server.ts`, and `fault-commands.ts` carries out theirs.
  */
 import { deepEqual } from '../../lib/api/meta/json.ts'
-import type { Problem } from '../../lib/component/problem.ts'
+import type { ReportedProblem } from '../../lib/component/problem.ts'
 import { type ActiveFault, processesUnder } from '../../lib/faults/active/active-fault.ts'
 import { ActiveFaults } from '../../lib/faults/active/active-faults.ts'
-import { describeActive, isOfProcess, nameOf, remedyFor } from '../../lib/faults/active/commands.ts'
+import { describeActive, isOfProcess, remedyTargetOf, remedyFor } from '../../lib/faults/active/commands.ts'
 import { isMember } from '../../lib/faults/active/fault-target.ts'
 import { assert, messageOf } from '../../lib/platform/assert.ts'
 import type { Timer } from '../../lib/platform/clock.ts'
@@ -19,7 +19,7 @@ import {
   type ClusterFile,
   clusterPaths,
   type MachineRecord,
-  numberOf,
+  processNumberOf,
   type ProcessKind,
   processNamed,
   type ProcessSpec,
@@ -31,13 +31,13 @@ import { clusterFlag } from '../host/messages/hints.ts'
 import { childLabel } from '../host/ownership.ts'
 import { type CommandLine, type ProcessView, SupervisedProcess } from '../host/supervised-process.ts'
 import { isChange } from '../state/directory/intent.ts'
-import { type Entry, holdsMembers, Journal } from '../state/directory/journal.ts'
+import { type JournalEntry, holdsMembers, Journal } from '../state/directory/journal.ts'
 import type { EtcdEndpointView } from '../state/store/etcd-engine.ts'
 import { clusterStatus, type ClusterStatus } from './cluster-status.ts'
 import { SupervisorDriver } from './fault-driver.ts'
 import { ProcessFiles } from './host-processes.ts'
 import { metricsTokenOf } from './metrics-relay.ts'
-import type { Observation } from './observation.ts'
+import type { ProcessObservation } from './observation.ts'
 import { Poller } from './poller.ts'
 import { commandLineOf, environmentOf } from './process-arguments.ts'
 import type { RemoteMachines } from './remote-machines.ts'
@@ -91,7 +91,7 @@ export class Supervisor {
   readonly watchdog: Watchdog | undefined
   readonly #options: SupervisorOptions
   readonly #processes = new Map<string, SupervisedProcess>()
-  readonly #problemSources: (() => readonly Problem[])[] = []
+  readonly #problemSources: (() => readonly ReportedProblem[])[] = []
   readonly #routingListeners = new Set<() => Promise<unknown>>()
   readonly #health: HttpClient
   readonly #poller: Poller
@@ -216,7 +216,7 @@ export class Supervisor {
   async stopProcess(name: string): Promise<void> {
     const state = this.faults.wanted().processes.get(name)
     for (const fault of this.faults.list())
-      if ((fault.pid || fault.kind === 'kill') && nameOf(fault) === name)
+      if ((fault.pid || fault.kind === 'kill') && remedyTargetOf(fault) === name)
         this.#options.onNote(`an operation stops ${name}, which ends this fault: ${describeActive(fault)}`)
     await this.#process(name).stop(state && this.faultDriver.isSilenced(name) ? 0 : stopGraceMs)
     await this.#syncFaults()
@@ -229,7 +229,7 @@ export class Supervisor {
   }
 
   /** `source` is called for every status, so it must be cheap. */
-  addProblemSource(source: () => readonly Problem[]): void {
+  addProblemSource(source: () => readonly ReportedProblem[]): void {
     this.#problemSources.push(source)
   }
 
@@ -261,7 +261,7 @@ export class Supervisor {
   }
 
   /** The problems of this machine that do not follow from the state of a process. */
-  localProblems(): readonly Problem[] {
+  localProblems(): readonly ReportedProblem[] {
     return [
       ...(this.#poller.isStarved ? [cpuProblem] : []),
       ...this.#problemSources.flatMap((source) => source()),
@@ -269,20 +269,22 @@ export class Supervisor {
   }
 
   /** The processes of all machines. */
-  async observeAll(): Promise<readonly Observation[]> {
+  async observeAll(): Promise<readonly ProcessObservation[]> {
     return this.#withRemote(await this.observe())
   }
 
-  #withRemote(local: readonly Observation[]): readonly Observation[] {
+  #withRemote(local: readonly ProcessObservation[]): readonly ProcessObservation[] {
     if (this.remote === undefined) return local
     return [...local, ...this.remote.state().observations].sort(
-      (one, other) => numberOf(one.view.name) - numberOf(other.view.name),
+      (one, other) => processNumberOf(one.view.name) - processNumberOf(other.view.name),
     )
   }
 
   /** The other machine that runs this process, if any. */
   remoteOwnerOf(name: string): MachineRecord | undefined {
-    return numberOf(name) === this.#cluster.machine?.number ? undefined : machineOf(this.#cluster, name)
+    return processNumberOf(name) === this.#cluster.machine?.number
+      ? undefined
+      : machineOf(this.#cluster, name)
   }
 
   views(): readonly ProcessView[] {
@@ -290,7 +292,7 @@ export class Supervisor {
   }
 
   /** Polls all processes, or those of the given kinds. Takes longer if the machine is short of CPU. */
-  observe(kinds?: readonly ProcessKind[]): Promise<readonly Observation[]> {
+  observe(kinds?: readonly ProcessKind[]): Promise<readonly ProcessObservation[]> {
     return this.#poller.observe(kinds)
   }
 
@@ -305,7 +307,7 @@ export class Supervisor {
   }
 
   /** Pass `observations` to reuse a recent poll of all processes. */
-  async status(observations?: readonly Observation[]): Promise<ClusterStatus> {
+  async status(observations?: readonly ProcessObservation[]): Promise<ClusterStatus> {
     const { dir, platform } = this.#options
     const seen = observations ?? this.#withRemote(await this.#poller.observeWithProbes(this.faults))
     const cluster = this.#cluster
@@ -380,7 +382,7 @@ export class Supervisor {
     this.watchdog?.inform()
   }
 
-  #journal(): readonly Entry[] {
+  #journal(): readonly JournalEntry[] {
     return new Journal(this.#options.platform, this.#options.dir).entries()
   }
 

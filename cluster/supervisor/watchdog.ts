@@ -11,7 +11,7 @@ import { livenessClock, sleep, type Timer } from '../../lib/platform/clock.ts'
 import { backoffs, deadlinesMs, silencesMs } from '../../lib/platform/timeouts/liveness.ts'
 import { watchParent } from '../../lib/platform/node/parent.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { isBusy } from '../../lib/platform/processes.ts'
+import { isProcessBusy } from '../../lib/platform/processes.ts'
 import { stretched } from '../../lib/platform/timeouts/slowdown.ts'
 import { clusterPaths } from '../definition/cluster-file.ts'
 import { canOpenFiles } from '../../lib/component/descriptors.ts'
@@ -172,8 +172,8 @@ function killWhenFrozen(
     const found = processes.find(pid)
     if (found === undefined || found.startTicks !== startTicks) return
     const isStopped = found.state === 'T'
-    const isLate = silentMs >= (isBusy(found) ? busyMaxMs : deadlinesMs.request)
-    if (isStopped ? wasStopped : isLate && !(isBusy(found) && isRecovering())) {
+    const isLate = silentMs >= (isProcessBusy(found) ? busyMaxMs : deadlinesMs.request)
+    if (isStopped ? wasStopped : isLate && !(isProcessBusy(found) && isRecovering())) {
       processes.kill(pid, 'SIGKILL')
       onNote(`killed the supervisor (pid ${pid}), which ${isStopped ? 'was frozen' : 'had stopped working'}`)
     } else timer = clock.setTimer(silencesMs.requests, () => check(silentMs + silencesMs.requests, isStopped))

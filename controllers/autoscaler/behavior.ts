@@ -24,7 +24,7 @@ export interface ScaleHistory {
 
 export const emptyHistory: ScaleHistory = { recommendations: [], up: [], down: [] }
 
-export interface Request {
+export interface ScaleRequest {
   readonly behavior: HorizontalPodAutoscalerBehavior | undefined
   readonly currentReplicas: number
   /** The recommendation from the metrics. */
@@ -39,7 +39,7 @@ export interface Reason {
   readonly message: string
 }
 
-export interface Decision {
+export interface ScaleDecision {
   readonly replicas: number
   /** For the condition AbleToScale. */
   readonly stabilized: Reason
@@ -49,7 +49,7 @@ export interface Decision {
 }
 
 /** Computes the desired replica count. */
-export function decide(request: Request, history: ScaleHistory): Decision {
+export function decideReplicas(request: ScaleRequest, history: ScaleHistory): ScaleDecision {
   const { proposedReplicas, nowMs } = request
   const { replicas: steady, stabilized, windowSeconds } = stabilize(request, history)
   const allowed = request.behavior ? limitByRules(request, steady, history) : limitByDefault(request, steady)
@@ -63,7 +63,7 @@ export function decide(request: Request, history: ScaleHistory): Decision {
 }
 
 /** Adds a scale event to the history. */
-export function withChange(
+export function withScaleEvent(
   history: ScaleHistory,
   change: { readonly from: number; readonly to: number; readonly nowMs: number },
   behavior: HorizontalPodAutoscalerBehavior | undefined,
@@ -97,7 +97,7 @@ const heldDown: Reason = {
 
 /** The most conservative recommendation within the stabilization window. */
 function stabilize(
-  { behavior, proposedReplicas, currentReplicas, nowMs }: Request,
+  { behavior, proposedReplicas, currentReplicas, nowMs }: ScaleRequest,
   { recommendations }: ScaleHistory,
 ): { readonly replicas: number; readonly stabilized: Reason; readonly windowSeconds: number } {
   const upSeconds = behavior?.scaleUp?.stabilizationWindowSeconds ?? 0
@@ -140,7 +140,10 @@ const tooFastDown: Reason = {
 }
 
 /** Without `behavior`, one step scales up to at most max(2 × current, 4). */
-function limitByDefault({ currentReplicas, minReplicas, maxReplicas }: Request, replicas: number): Allowed {
+function limitByDefault(
+  { currentReplicas, minReplicas, maxReplicas }: ScaleRequest,
+  replicas: number,
+): Allowed {
   const highest = Math.max(2 * currentReplicas, 4)
   if (replicas < minReplicas) return { replicas: minReplicas, reason: tooFew }
   if (replicas > Math.min(highest, maxReplicas)) {
@@ -151,7 +154,7 @@ function limitByDefault({ currentReplicas, minReplicas, maxReplicas }: Request, 
   return { replicas, reason: inRange }
 }
 
-function limitByRules(request: Request, replicas: number, history: ScaleHistory): Allowed {
+function limitByRules(request: ScaleRequest, replicas: number, history: ScaleHistory): Allowed {
   const { behavior, currentReplicas, minReplicas, maxReplicas, nowMs } = request
   if (replicas > currentReplicas) {
     const highest = Math.max(

@@ -3,7 +3,7 @@ import { deployments } from '../../lib/api/apps/deployment.ts'
 import { horizontalPodAutoscalers } from '../../lib/api/autoscaling/horizontal-pod-autoscaler.ts'
 import { pods } from '../../lib/api/core/pod.ts'
 import { findCondition } from '../../lib/api/meta/conditions.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 import type { HorizontalPodAutoscaler } from '../../lib/api/types.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { deploymentOf } from '../testing/objects.ts'
@@ -35,7 +35,7 @@ t.test('a Deployment follows its metric up, waits five minutes, and follows it d
       ? {
           items: world.api.all(pods).map(({ metadata }) => ({
             metadata,
-            timestamp: formatTime(world.nowMs),
+            timestamp: formatApiTime(world.nowMs),
             window: '15s',
             containers: [{ name: 'web', usage: { memory: `${Math.floor((load * 1024) / count())}Ki` } }],
           })),

@@ -12,11 +12,11 @@ import type { HorizontalPodAutoscaler, Named, Pod } from '../../lib/api/persiste
 import type { HorizontalPodAutoscalerStatus, MetricSpec, Scale } from '../../lib/api/types.ts'
 import { keyOf, splitKey } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
-import { ignoreNotFound, refusalOf } from '../framework/errors.ts'
-import { nothing } from '../framework/reads.ts'
+import type { ControllerDefinition, ReconcileContext, ReconcileResult } from '../framework/controller.ts'
+import { ignoreNotFound, catchRejection } from '../framework/errors.ts'
+import { ignoreChanges } from '../framework/reads.ts'
 import { findResource } from '../framework/resource-lookup.ts'
-import { emptyHistory, type Reason, type ScaleHistory, withChange } from './behavior.ts'
+import { emptyHistory, type Reason, type ScaleHistory, withScaleEvent } from './behavior.ts'
 import {
   type MetricsScope,
   readExternalMetric,
@@ -35,7 +35,7 @@ type Selectors = Map<string, string>
 
 const noHistory = (): { history?: ScaleHistory } => ({})
 
-export const horizontalPodAutoscalerController: Controller = {
+export const horizontalPodAutoscalerController: ControllerDefinition = {
   name: 'horizontal-pod-autoscaler-controller',
   start: (setup) => {
     const selectors: Selectors = new Map()
@@ -51,7 +51,7 @@ export const horizontalPodAutoscalerController: Controller = {
 
 /** The inputs of one reconcile. */
 interface SyncContext {
-  readonly context: ControllerContext
+  readonly context: ReconcileContext
   readonly selectors: Selectors
   readonly autoscaler: HorizontalPodAutoscaler
 }
@@ -61,7 +61,7 @@ async function reconcile(syncContext: SyncContext): Promise<ReconcileResult> {
   const status = await follow(syncContext)
   if (!deepEqual(status, autoscaler.status)) {
     const written = context.updateStatus(horizontalPodAutoscalers, { ...autoscaler, status })
-    const refusal = await refusalOf(ignoreNotFound(written))
+    const refusal = await catchRejection(ignoreNotFound(written))
     if (refusal)
       context.recorder(component).event(autoscaler, 'Warning', 'FailedUpdateStatus', messageOf(refusal))
   }
@@ -159,11 +159,11 @@ function selectPods(
   try {
     const selector = parseLabelSelector(text)
     const isSelected = ({ metadata }: Pod): boolean => matchesLabels(selector, metadata.labels)
-    const pods = context.read(podResource).only(nothing).list(namespace, isSelected)
+    const pods = context.read(podResource).only(ignoreChanges).list(namespace, isSelected)
     const key = keyOf(autoscaler)
     const others = [...selectors].filter(([other, otherText]) => {
       const { namespace: otherNamespace, name } = splitKey(other)
-      if (!context.read(horizontalPodAutoscalers).only(nothing).get(otherNamespace, name))
+      if (!context.read(horizontalPodAutoscalers).only(ignoreChanges).get(otherNamespace, name))
         selectors.delete(other)
       if (other === key || !selectors.get(other) || otherNamespace !== namespace) return false
       const theirs = parseLabelSelector(otherText)
@@ -205,7 +205,7 @@ function podsReading(readings: Awaited<ReturnType<typeof readResourceMetric>>): 
 
 /** Updates the scale and returns the resulting status. */
 async function rescale(
-  context: ControllerContext,
+  context: ReconcileContext,
   autoscaler: HorizontalPodAutoscaler,
   { resource, scale }: Target,
   { plan, rescale: wanted }: { plan: AutoscalerPlan; rescale: { replicas: number; reason: string } },
@@ -228,7 +228,7 @@ async function rescale(
   }
   recorder.event(autoscaler, 'Normal', 'SuccessfulRescale', size)
   const { behavior } = autoscaler.spec
-  context.memory(noHistory).history = withChange(plan.history, { from, to: replicas, nowMs }, behavior)
+  context.memory(noHistory).history = withScaleEvent(plan.history, { from, to: replicas, nowMs }, behavior)
   const message = `the HPA controller was able to update the target scale to ${replicas}`
   const done = { isTrue: true, reason: 'SucceededRescale', message }
   const status = { ...plan.status, lastScaleTime: context.now() }

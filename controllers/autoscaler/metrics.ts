@@ -6,7 +6,7 @@ import { isArray, valueAt } from '../../lib/api/meta/json.ts'
 import { milliOf, tryParseQuantity } from '../../lib/api/meta/quantity.ts'
 import { formatLabelSelector } from '../../lib/api/meta/selector.ts'
 import { isNotFound } from '../../lib/api/meta/status.ts'
-import { parseDuration, parseTime } from '../../lib/api/meta/time.ts'
+import { parseDuration, parseApiTime } from '../../lib/api/meta/time.ts'
 import type { CrossVersionObjectReference, MetricIdentifier } from '../../lib/api/types.ts'
 import type { ReadClient } from '../framework/read-client.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
@@ -57,7 +57,7 @@ export async function readResourceMetric(
     const name = textAt(item, 'metadata', 'name')
     const milli = usageOf(item, { name, resource, container })
     if (milli === undefined) continue
-    const atMs = parseTime(textAt(item, 'timestamp')) ?? 0
+    const atMs = parseApiTime(textAt(item, 'timestamp')) ?? 0
     readings.set(name, { milli, atMs, windowMs: parseDuration(textAt(item, 'window')) ?? windowMsDefault })
   }
   return readings
@@ -93,7 +93,7 @@ export async function readPodsMetric(scope: MetricsScope, metric: MetricIdentifi
     const seconds = valueAt(item, ['windowSeconds'])
     readings.set(textAt(item, 'describedObject', 'name'), {
       milli: milliAt(item, 'value') ?? 0n,
-      atMs: parseTime(textAt(item, 'timestamp')) ?? 0,
+      atMs: parseApiTime(textAt(item, 'timestamp')) ?? 0,
       windowMs: typeof seconds === 'number' ? seconds * 1000 : windowMsDefault,
     })
   }

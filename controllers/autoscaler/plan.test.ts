@@ -1,14 +1,14 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { findCondition } from '../../lib/api/meta/conditions.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 import type { HorizontalPodAutoscaler, Pod, Unsaved } from '../../lib/api/persisted.ts'
 import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { HorizontalPodAutoscalerSpec, MetricSpec } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
-import { epochMs, podOf } from '../testing/objects.ts'
-import { decide, emptyHistory, type ScaleHistory, withChange } from './behavior.ts'
+import { epochMs, testPod } from '../testing/objects.ts'
+import { decideReplicas, emptyHistory, type ScaleHistory, withScaleEvent } from './behavior.ts'
 import { planAutoscaler } from './plan.ts'
 import { replicasByShare } from './replicas.ts'
 import type { Reading } from './proposal.ts'
@@ -35,13 +35,13 @@ function autoscalerOf(spec: Partial<HorizontalPodAutoscalerSpec> = {}): Horizont
 }
 
 /** A pod that requests a whole CPU and has been ready for an hour. */
-function podAt(index: number, more: Partial<Parameters<typeof podOf>[0]> = {}): Pod {
-  const pod = podOf({
+function podAt(index: number, more: Partial<Parameters<typeof testPod>[0]> = {}): Pod {
+  const pod = testPod({
     name: `p${index}`,
     spec: { containers: [{ name: 'c', resources: { requests: { cpu: '1' } } }] },
     ...more,
   })
-  return { ...pod, status: { ...pod.status, startTime: formatTime(more.createdMs ?? epochMs) } }
+  return { ...pod, status: { ...pod.status, startTime: formatApiTime(more.createdMs ?? epochMs) } }
 }
 
 const podsOf = (count: number) => Array.from({ length: count }, (_, index) => podAt(index))
@@ -156,7 +156,7 @@ t.test('Object, Pods and ContainerResource metrics and value targets are support
 })
 
 t.test('utilization requires requests, and the condition names the container that lacks them', (t) => {
-  const found = plan([podOf({ name: 'p0' })], [usage(100)])
+  const found = plan([testPod({ name: 'p0' })], [usage(100)])
   t.match(findCondition(found.status.conditions, 'ScalingActive'), {
     status: 'False',
     reason: 'FailedGetResourceMetric',
@@ -177,9 +177,9 @@ const request = (proposedReplicas: number, currentReplicas: number, more = {}) =
 
 t.test('scale-down waits for the five-minute stabilization window', (t) => {
   const history = { ...emptyHistory, recommendations: [{ atMs: nowMs - 299_000, replicas: 8 }] }
-  const held = decide(request(2, 10), history)
+  const held = decideReplicas(request(2, 10), history)
   t.same([held.replicas, held.stabilized.reason], [8, 'ScaleDownStabilized'])
-  t.equal(decide(request(2, 10, { nowMs: nowMs + 2000 }), history).replicas, 2)
+  t.equal(decideReplicas(request(2, 10, { nowMs: nowMs + 2000 }), history).replicas, 2)
   t.end()
 })
 
@@ -192,12 +192,12 @@ t.test('policies limit the change per period, including earlier changes in that 
     },
     scaleDown: { selectPolicy: 'Disabled', stabilizationWindowSeconds: 0, policies: [] },
   }
-  const first = decide(request(50, 10, { behavior }), emptyHistory)
+  const first = decideReplicas(request(50, 10, { behavior }), emptyHistory)
   t.same([first.replicas, first.limit.reason], [14, 'ScaleUpLimit'])
-  const history = withChange(first.history, { from: 10, to: 14, nowMs }, behavior)
-  t.equal(decide(request(50, 14, { behavior, nowMs: nowMs + 30_000 }), history).replicas, 14)
-  t.equal(decide(request(50, 14, { behavior, nowMs: nowMs + 61_000 }), history).replicas, 18)
-  t.equal(decide(request(1, 14, { behavior }), emptyHistory).replicas, 14, 'down is disabled')
+  const history = withScaleEvent(first.history, { from: 10, to: 14, nowMs }, behavior)
+  t.equal(decideReplicas(request(50, 14, { behavior, nowMs: nowMs + 30_000 }), history).replicas, 14)
+  t.equal(decideReplicas(request(50, 14, { behavior, nowMs: nowMs + 61_000 }), history).replicas, 18)
+  t.equal(decideReplicas(request(1, 14, { behavior }), emptyHistory).replicas, 14, 'down is disabled')
   t.end()
 })
 
@@ -221,7 +221,7 @@ t.test('the scale stays within bounds and never moves away from the recommendati
       for (const [index, proposedReplicas] of recommendations.entries()) {
         const at = nowMs + index * 15_000
         const bounds = { behavior, nowMs: at, minReplicas: 2, maxReplicas: 40 }
-        const found = decide(request(proposedReplicas, current, bounds), history)
+        const found = decideReplicas(request(proposedReplicas, current, bounds), history)
         if (found.replicas < 2 || found.replicas > 40) throw new Error(`out of bounds: ${found.replicas}`)
         const isUp = found.replicas > current
         if (
@@ -230,7 +230,7 @@ t.test('the scale stays within bounds and never moves away from the recommendati
           !history.recommendations.some(({ replicas }) => replicas > current)
         )
           throw new Error('scaled up without a recommendation')
-        history = withChange(found.history, { from: current, to: found.replicas, nowMs: at }, behavior)
+        history = withScaleEvent(found.history, { from: current, to: found.replicas, nowMs: at }, behavior)
         current = found.replicas
       }
     }),

@@ -8,11 +8,11 @@
  */
 import { setCondition } from '../../lib/api/meta/conditions.ts'
 import { parseQuantity, toNumber } from '../../lib/api/meta/quantity.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 import type { HorizontalPodAutoscaler, Pod } from '../../lib/api/persisted.ts'
 import type { HorizontalPodAutoscalerStatus, MetricStatus } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import { decide, type Reason, type ScaleHistory } from './behavior.ts'
+import { decideReplicas, type Reason, type ScaleHistory } from './behavior.ts'
 import { failureReasons, propose, type Proposal, type Reading } from './proposal.ts'
 import { MetricError } from './replicas.ts'
 
@@ -75,7 +75,7 @@ export function withStatusCondition(
   nowMs: number,
 ): HorizontalPodAutoscalerStatus {
   const condition = { type, status: isTrue ? 'True' : 'False', reason, message }
-  return { ...status, conditions: setCondition(status.conditions, condition, formatTime(nowMs)) }
+  return { ...status, conditions: setCondition(status.conditions, condition, formatApiTime(nowMs)) }
 }
 
 /** The status once the target's scale has been read. */
@@ -183,7 +183,7 @@ function resize(
 ): Omit<AutoscalerPlan, 'events'> {
   const { scale, highest, history, nowMs } = input
   const current = scale.specReplicas
-  const decision = decide(
+  const decision = decideReplicas(
     {
       behavior: spec.behavior,
       currentReplicas: current,

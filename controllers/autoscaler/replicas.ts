@@ -10,7 +10,7 @@
  */
 import { isPodReady, podCondition } from '../../lib/api/core/pod-conditions.ts'
 import { milliOf, tryParseQuantity } from '../../lib/api/meta/quantity.ts'
-import { parseTime } from '../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../lib/api/meta/time.ts'
 import type { Pod } from '../../lib/api/persisted.ts'
 
 /** Upstream's `--horizontal-pod-autoscaler-cpu-initialization-period`. */
@@ -80,9 +80,9 @@ function groupPods({ pods, nowMs }: ScaledPods, readings: PodReadings, resource:
 /** Whether the pod's CPU sample reflects startup rather than steady load. */
 function isCpuInitializing(pod: Pod, reading: PodReading, nowMs: number): boolean {
   const ready = podCondition(pod, 'Ready')
-  const startMs = parseTime(pod.status.startTime)
+  const startMs = parseApiTime(pod.status.startTime)
   if (!ready || startMs === undefined) return true
-  const changedMs = parseTime(ready.lastTransitionTime) ?? 0
+  const changedMs = parseApiTime(ready.lastTransitionTime) ?? 0
   const isUnready = ready.status === 'False'
   if (startMs + cpuInitializationMs > nowMs) return isUnready || reading.atMs < changedMs + reading.windowMs
   return isUnready && startMs + initialReadinessMs > changedMs

@@ -2,7 +2,7 @@ import { createHmac } from 'node:crypto'
 import t from 'tap'
 import { configMaps } from '../../lib/api/core/config-map.ts'
 import { secrets } from '../../lib/api/core/secret.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 import type { Secret, Unsaved } from '../../lib/api/persisted.ts'
 import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import { createNodeCrypto } from '../../lib/platform/node/crypto.ts'
@@ -45,7 +45,7 @@ t.test('only valid, unexpired signing tokens are used', (t) => {
   const refused: readonly Readonly<Record<string, string>>[] = [
     { 'usage-bootstrap-signing': 'false' },
     { 'token-secret': 'short' },
-    { expiration: formatTime(epochMs) },
+    { expiration: formatApiTime(epochMs) },
   ]
   for (const more of refused) t.equal(signingToken(tokenOf('abcdef', more), epochMs), undefined)
   t.end()
@@ -58,7 +58,7 @@ t.test('cluster-info tracks the tokens, and expired tokens are deleted', async (
   const metadata = { name: 'cluster-info', namespace: 'kube-public' }
   api.set(configMaps, { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { kubeconfig: 'text' } })
   const wallMs = world.managers[0]?.process.platform.clock.wallMs() ?? 0
-  api.set(secrets, tokenOf('abcdef', { expiration: formatTime(wallMs + 60_000) }))
+  api.set(secrets, tokenOf('abcdef', { expiration: formatApiTime(wallMs + 60_000) }))
   const keys = () => Object.keys(api.get(configMaps, 'kube-public', 'cluster-info')?.data ?? {})
   await world.until(() => keys().includes('jws-kubeconfig-abcdef'), 'the signature')
   await world.until(() => api.all(secrets).length === 0, 'the token to go', 70_000)

@@ -4,20 +4,20 @@
  */
 import { secrets } from '../../lib/api/core/secret.ts'
 import type { Secret } from '../../lib/api/persisted.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext, ReconcileResult } from '../framework/controller.ts'
 import { tokenEndMs, tokenScope } from './token.ts'
 
 /** Delays are capped at a day, because the clock can change and timers have a maximum. */
 const waitMsMax = 86_400_000
 
-export const tokenCleanerController: Controller = {
+export const tokenCleanerController: ControllerDefinition = {
   name: 'token-cleaner-controller',
   start: (setup) => {
     setup.reconcileEach(secrets, { name: 'token-cleaner', scope: tokenScope, reconcile })
   },
 }
 
-async function reconcile(context: ControllerContext, secret: Secret): Promise<ReconcileResult | void> {
+async function reconcile(context: ReconcileContext, secret: Secret): Promise<ReconcileResult | void> {
   const endMs = tokenEndMs(secret)
   if (endMs === undefined) return
   if (endMs > context.nowMs()) return { requeueAfterMs: Math.min(endMs - context.nowMs(), waitMsMax) }

@@ -9,7 +9,7 @@ import { deepEqual } from '../../lib/api/meta/json.ts'
 import type { ConfigMap } from '../../lib/api/persisted.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext } from '../framework/controller.ts'
 import { type SigningToken, signingToken, tokenScope } from './token.ts'
 
 const clusterInfoScope = { namespace: 'kube-public', fieldSelector: 'metadata.name=cluster-info' }
@@ -41,7 +41,7 @@ function detachedJws(content: string, { id, secret }: SigningToken, crypto: Pick
   return `${header}..${encode(signature)}`
 }
 
-export const bootstrapSignerController: Controller = {
+export const bootstrapSignerController: ControllerDefinition = {
   name: 'bootstrap-signer-controller',
   start: (setup) => {
     setup.watch(secrets, tokenScope)
@@ -49,7 +49,7 @@ export const bootstrapSignerController: Controller = {
   },
 }
 
-async function reconcile(context: ControllerContext, map: ConfigMap): Promise<void> {
+async function reconcile(context: ReconcileContext, map: ConfigMap): Promise<void> {
   const tokens = context
     .read(secrets, tokenScope)
     .list()

@@ -2,7 +2,7 @@
  * Parses bootstrap tokens (`abcdef.0123456789abcdef`): Secrets in kube-system that let a node join. Pure.
  * Source: Kubernetes staging/src/k8s.io/cluster-bootstrap.
  */
-import { parseTime } from '../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../lib/api/meta/time.ts'
 import type { Secret } from '../../lib/api/persisted.ts'
 import type { InformerScope } from '../../lib/client/index.ts'
 
@@ -20,7 +20,7 @@ function textAt({ data }: Secret, key: string): string {
 /** The expiration time, if any. An unparsable one counts as expired. */
 export function tokenEndMs(secret: Secret): number | undefined {
   const text = textAt(secret, 'expiration')
-  return text === '' ? undefined : (parseTime(text) ?? 0)
+  return text === '' ? undefined : (parseApiTime(text) ?? 0)
 }
 
 export interface SigningToken {

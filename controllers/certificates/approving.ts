@@ -8,7 +8,7 @@ import { parseCertificateRequest } from '../../lib/api/certificates/certificate-
 import { certificateSigningRequests } from '../../lib/api/certificates/certificate-signing-request.ts'
 import { DerError } from '../../lib/platform/encoding/der.ts'
 import type { CertificateSigningRequest } from '../../lib/api/persisted.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext } from '../framework/controller.ts'
 import { kubeletClientProblem, kubeletClientSigner } from './signers.ts'
 
 /** A permission that allows auto-approval: `create` on this subresource. */
@@ -40,14 +40,14 @@ export function approvalRules({ spec, status }: CertificateSigningRequest): read
   }
 }
 
-export const certificateApprovingController: Controller = {
+export const certificateApprovingController: ControllerDefinition = {
   name: 'certificatesigningrequest-approving-controller',
   start: (setup) => {
     setup.reconcileEach(certificateSigningRequests, { name: 'certificate-approving', reconcile })
   },
 }
 
-async function reconcile(context: ControllerContext, request: CertificateSigningRequest): Promise<void> {
+async function reconcile(context: ReconcileContext, request: CertificateSigningRequest): Promise<void> {
   for (const rule of approvalRules(request)) {
     if (!(await isAllowed(context, request, rule))) continue
     const approved = {
@@ -64,7 +64,7 @@ async function reconcile(context: ControllerContext, request: CertificateSigning
 }
 
 async function isAllowed(
-  context: ControllerContext,
+  context: ReconcileContext,
   { spec }: CertificateSigningRequest,
   { subresource }: ApprovalRule,
 ): Promise<boolean> {

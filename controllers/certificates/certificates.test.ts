@@ -1,6 +1,6 @@
 import t from 'tap'
 import { certificateRequest } from '../../lib/api/testing/certificate-requests.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 import type { CertificateSigningRequest } from '../../lib/api/persisted.ts'
 import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { CertificateSigningRequestSpec } from '../../lib/api/types.ts'
@@ -25,7 +25,7 @@ function requestOf(
   return {
     apiVersion: 'certificates.k8s.io/v1',
     kind: 'CertificateSigningRequest',
-    metadata: persistedMeta({ name: 'r', creationTimestamp: formatTime(epochMs) }),
+    metadata: persistedMeta({ name: 'r', creationTimestamp: formatApiTime(epochMs) }),
     spec: {
       request: certificateRequest({ commonName: 'jane' }),
       signerName: clientSigner,
@@ -36,7 +36,7 @@ function requestOf(
   }
 }
 
-const condition = (type: string) => ({ type, status: 'True', lastUpdateTime: formatTime(epochMs) })
+const condition = (type: string) => ({ type, status: 'True', lastUpdateTime: formatApiTime(epochMs) })
 const approved = { conditions: [condition('Approved')] }
 const options = { nowMs: epochMs, durationMs: signingDurationMsDefault }
 

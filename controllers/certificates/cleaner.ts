@@ -4,9 +4,9 @@
  */
 import { certificateSigningRequests } from '../../lib/api/certificates/certificate-signing-request.ts'
 import { certificateExpiryMs } from '../../lib/api/certificates/certificate.ts'
-import { parseTime } from '../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../lib/api/meta/time.ts'
 import type { CertificateSigningRequest } from '../../lib/api/persisted.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext } from '../framework/controller.ts'
 
 const hourMs = 3_600_000
 const pendingMsMax = 24 * hourMs
@@ -16,16 +16,16 @@ export function isOver({ metadata, status }: CertificateSigningRequest, nowMs: n
   const { conditions = [], certificate } = status
   const isOld = (type: string) =>
     conditions.some((condition) => {
-      const atMs = parseTime(condition.lastUpdateTime)
+      const atMs = parseApiTime(condition.lastUpdateTime)
       return condition.type === type && atMs !== undefined && nowMs - atMs > hourMs
     })
   if (isOld('Denied') || isOld('Failed')) return true
   if (certificate) return isOld('Approved') || (certificateExpiryMs(certificate) ?? nowMs) < nowMs
   const isPending = conditions.length === 0
-  return isPending && nowMs - (parseTime(metadata.creationTimestamp) ?? nowMs) > pendingMsMax
+  return isPending && nowMs - (parseApiTime(metadata.creationTimestamp) ?? nowMs) > pendingMsMax
 }
 
-export const certificateCleanerController: Controller = {
+export const certificateCleanerController: ControllerDefinition = {
   name: 'certificatesigningrequest-cleaner-controller',
   start: (setup) => {
     setup.watch(certificateSigningRequests)
@@ -33,7 +33,7 @@ export const certificateCleanerController: Controller = {
   },
 }
 
-async function clean(context: ControllerContext): Promise<void> {
+async function clean(context: ReconcileContext): Promise<void> {
   for (const request of context.read(certificateSigningRequests).list())
     if (isOver(request, context.nowMs())) await context.delete(certificateSigningRequests, request)
 }

@@ -9,7 +9,7 @@ import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
 import { DerError } from '../../lib/platform/encoding/der.ts'
 import type { CertificateSigningRequest } from '../../lib/api/persisted.ts'
 import type { CertificateSigner, CertificateOptions } from '../../lib/platform/crypto.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext } from '../framework/controller.ts'
 import { isOwnSigner, signerProblem } from './signers.ts'
 
 /** The default `--cluster-signing-duration`. A CSR may request less. */
@@ -63,7 +63,7 @@ function validity(
   }
 }
 
-export const certificateSigningController: Controller = {
+export const certificateSigningController: ControllerDefinition = {
   name: 'certificatesigningrequest-signing-controller',
   start: (setup) => {
     const { certificateSigner: signer } = setup.config
@@ -76,7 +76,7 @@ export const certificateSigningController: Controller = {
 }
 
 async function reconcile(
-  context: ControllerContext,
+  context: ReconcileContext,
   signer: CertificateSigner,
   request: CertificateSigningRequest,
 ): Promise<void> {

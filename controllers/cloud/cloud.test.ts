@@ -9,10 +9,10 @@ import { startControllerManager } from '../index.ts'
 import { TestWorld } from '../../lib/client/testing/world.ts'
 import type { Processes } from '../../lib/platform/processes.ts'
 import { cloudControllers, createLocalCloud } from './index.ts'
-import { chooseAddress, parseRoutes } from './local-cloud.ts'
+import { chooseBalancerAddress, parseRoutes } from './local-cloud.ts'
 import { initializationPatch } from './node-controller.ts'
 import { routesOf } from './route-controller.ts'
-import { balancedNodes, cleanupFinalizer, wantsLoadBalancer } from './service-controller.ts'
+import { balancedNodes, balancerCleanupFinalizer, wantsLoadBalancer } from './service-controller.ts'
 
 const serviceOf = (name: string, spec: Partial<ServiceSpec> = {}, ip?: string): Service =>
   persisted<Unsaved<Service>>({
@@ -40,14 +40,23 @@ void t.test('a load balancer gets the lowest free address or the requested one, 
   const range = parseIpBlock('10.64.128.0/29')
   if (range === undefined) throw new Error('no range')
   const others = [1, 2, 4].map((last) => serviceOf(`s${last}`, {}, `10.64.128.${last}`))
-  t.equal(chooseAddress(range, serviceOf('new'), others), '10.64.128.3')
-  t.equal(chooseAddress(range, serviceOf('old', {}, '10.64.128.6'), others), '10.64.128.6')
-  t.equal(chooseAddress(range, serviceOf('new', { loadBalancerIP: '10.64.128.5' }), others), '10.64.128.5')
-  t.throws(() => chooseAddress(range, serviceOf('new', { loadBalancerIP: '10.64.128.2' }), others), /in use/)
-  t.throws(() => chooseAddress(range, serviceOf('new', { loadBalancerIP: '10.0.0.1' }), others), /range/)
+  t.equal(chooseBalancerAddress(range, serviceOf('new'), others), '10.64.128.3')
+  t.equal(chooseBalancerAddress(range, serviceOf('old', {}, '10.64.128.6'), others), '10.64.128.6')
+  t.equal(
+    chooseBalancerAddress(range, serviceOf('new', { loadBalancerIP: '10.64.128.5' }), others),
+    '10.64.128.5',
+  )
+  t.throws(
+    () => chooseBalancerAddress(range, serviceOf('new', { loadBalancerIP: '10.64.128.2' }), others),
+    /in use/,
+  )
+  t.throws(
+    () => chooseBalancerAddress(range, serviceOf('new', { loadBalancerIP: '10.0.0.1' }), others),
+    /range/,
+  )
   const all = [3, 5, 6].map((last) => serviceOf(`s${last}`, {}, `10.64.128.${last}`))
   t.throws(
-    () => chooseAddress(range, serviceOf('new'), [...others, ...all]),
+    () => chooseBalancerAddress(range, serviceOf('new'), [...others, ...all]),
     /all load balancer addresses are in use/,
   )
 })
@@ -117,7 +126,7 @@ void t.test(
     world.api.set(services, { ...serviceOf('web'), metadata })
     await world.until(() => current()?.status.loadBalancer?.ingress !== undefined, 'the address', 1_000)
     t.same(current()?.status.loadBalancer?.ingress, [{ ip: '10.64.128.1', ipMode: 'VIP' }])
-    t.same(current()?.metadata.finalizers, [cleanupFinalizer])
+    t.same(current()?.metadata.finalizers, [balancerCleanupFinalizer])
     t.ok(
       commands.includes(
         'ip route replace 10.64.128.1/32 nexthop via 10.64.0.1 dev br0 nexthop via 10.64.0.2 dev br0',

@@ -1,5 +1,5 @@
 /** The module's entry point: the cloud controllers and the local provider. */
-import type { Controller } from '../framework/controller.ts'
+import type { ControllerDefinition } from '../framework/controller.ts'
 import { cloudNodeController, cloudNodeLifecycleController } from './node-controller.ts'
 import type { CloudProvider } from './provider.ts'
 import { routeController } from './route-controller.ts'
@@ -10,7 +10,7 @@ export type { CloudProvider } from './provider.ts'
 export { isBalancerNode } from './service-controller.ts'
 
 /** The controllers for the interfaces that the provider implements. */
-export function cloudControllers(provider: CloudProvider): readonly Controller[] {
+export function cloudControllers(provider: CloudProvider): readonly ControllerDefinition[] {
   const { instances, routes, loadBalancers } = provider
   return [
     ...(instances ? [cloudNodeController(instances), cloudNodeLifecycleController(instances)] : []),

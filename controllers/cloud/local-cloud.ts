@@ -28,7 +28,7 @@ import { NetworkError } from '../../lib/platform/network.ts'
 import type { Processes } from '../../lib/platform/processes.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { ControllerSetup } from '../framework/controller.ts'
-import type { CloudProvider, Instances, LoadBalancers, Route, Routes } from './provider.ts'
+import type { CloudProvider, Instances, LoadBalancers, CloudRoute, CloudRoutes } from './provider.ts'
 
 export interface LocalCloudConfig {
   /** Addresses for load balancers, such as 10.64.128.0/17. */
@@ -65,7 +65,11 @@ export function createLocalCloud(platform: LocalPlatform, config: LocalCloudConf
  * Returns the requested address, the Service's current address, or the lowest free one. Pure.
  * @throws Error
  */
-export function chooseAddress(range: IpBlock, service: Service, all: readonly Unsaved<Service>[]): string {
+export function chooseBalancerAddress(
+  range: IpBlock,
+  service: Service,
+  all: readonly Unsaved<Service>[],
+): string {
   const taken = new Set(
     all.filter((other) => other.metadata.uid !== service.metadata.uid).flatMap(addressesOf),
   )
@@ -160,7 +164,7 @@ class LocalBalancers implements LoadBalancers {
       const status = { loadBalancer: { ingress: [{ ip }] } }
       return { apiVersion: 'v1', kind: 'Service', metadata: { uid: owner }, status }
     })
-    const address = chooseAddress(this.#range, service, [...all, ...given])
+    const address = chooseBalancerAddress(this.#range, service, [...all, ...given])
     this.#pending.set(uid, address)
     return address
   }
@@ -227,7 +231,7 @@ function internalAddress({ status }: Node): readonly string[] {
 }
 
 /** The host's routes to pods through the bridge. */
-function localRoutes(processes: Processes, bridge: string): Routes {
+function localRoutes(processes: Processes, bridge: string): CloudRoutes {
   const run = (args: readonly string[], allowFailure = false) =>
     processes.run({ command: 'ip', args, timeoutMs, allowFailure })
   return {
@@ -245,7 +249,7 @@ function localRoutes(processes: Processes, bridge: string): Routes {
 }
 
 /** Parses lines such as `10.244.1.0/24 via 10.64.0.11`. */
-export function parseRoutes(text: string): readonly Route[] {
+export function parseRoutes(text: string): readonly CloudRoute[] {
   return text
     .split('\n')
     .map((line) => {

@@ -7,14 +7,14 @@
 import { nodes } from '../../lib/api/core/node.ts'
 import type { Node } from '../../lib/api/persisted.ts'
 import type { NodeAddress } from '../../lib/api/types.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext } from '../framework/controller.ts'
 import { isNodeReady } from '../framework/node-state.ts'
 import type { InstanceMetadata, Instances } from './provider.ts'
 
 const uninitializedTaint = 'node.cloudprovider.kubernetes.io/uninitialized'
 const checkMs = 5_000
 
-export function cloudNodeController(instances: Instances): Controller {
+export function cloudNodeController(instances: Instances): ControllerDefinition {
   return {
     name: 'cloud-node-controller',
     start: (setup) => {
@@ -27,9 +27,9 @@ export function cloudNodeController(instances: Instances): Controller {
   }
 }
 
-export function cloudNodeLifecycleController(instances: Instances): Controller {
+export function cloudNodeLifecycleController(instances: Instances): ControllerDefinition {
   const name = 'cloud-node-lifecycle-controller'
-  const deleteMissing = async (context: ControllerContext): Promise<void> => {
+  const deleteMissing = async (context: ReconcileContext): Promise<void> => {
     for (const node of context.read(nodes).list()) {
       if (isNodeReady(node) || (await instances.exists(node))) continue
       const message = `Deleting node ${node.metadata.name} because it does not exist in the cloud provider`
@@ -65,7 +65,7 @@ function isNew({ spec }: Node): boolean {
   return (spec.providerID ?? '') === '' || (spec.taints ?? []).some(({ key }) => key === uninitializedTaint)
 }
 
-async function initialize(context: ControllerContext, instances: Instances, node: Node): Promise<void> {
+async function initialize(context: ReconcileContext, instances: Instances, node: Node): Promise<void> {
   const metadata = await instances.metadata(node)
   if (!metadata) return
   const patch = initializationPatch(node, metadata)

@@ -10,7 +10,7 @@ export interface CloudProvider {
   /** The value of `--cloud-provider`. */
   readonly name: string
   readonly instances?: Instances | undefined
-  readonly routes?: Routes | undefined
+  readonly routes?: CloudRoutes | undefined
   readonly loadBalancers?: LoadBalancers | undefined
 }
 
@@ -31,17 +31,17 @@ export interface InstanceMetadata {
   readonly region?: string | undefined
 }
 
-export interface Route {
+export interface CloudRoute {
   /** The node's pod CIDR. */
   readonly destinationCidr: string
   /** The next hop. */
   readonly nodeAddress: string
 }
 
-export interface Routes {
-  list(): Promise<readonly Route[]>
-  create(route: Route): Promise<void>
-  delete(route: Route): Promise<void>
+export interface CloudRoutes {
+  list(): Promise<readonly CloudRoute[]>
+  create(route: CloudRoute): Promise<void>
+  delete(route: CloudRoute): Promise<void>
 }
 
 export interface LoadBalancers {

@@ -5,17 +5,17 @@
 import { nodes } from '../../lib/api/core/node.ts'
 import type { Node } from '../../lib/api/persisted.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
-import type { Route, Routes } from './provider.ts'
+import type { ControllerDefinition, ReconcileContext } from '../framework/controller.ts'
+import type { CloudRoute, CloudRoutes } from './provider.ts'
 
 const checkMs = 10_000
 
-export function routeController(routes: Routes): Controller {
+export function routeController(routes: CloudRoutes): ControllerDefinition {
   return {
     name: 'node-route-controller',
     start: (setup) => {
       // Remember the routes of deleted nodes, because the provider's list does not say who made a route.
-      const gone = new Map<string, Route>()
+      const gone = new Map<string, CloudRoute>()
       setup
         .watch(nodes)
         .onChange({ delete: (node) => routesOf(node).forEach((route) => gone.set(keyOf(route), route)) })
@@ -30,9 +30,9 @@ export function routeController(routes: Routes): Controller {
 }
 
 async function reconcile(
-  context: ControllerContext,
-  routes: Routes,
-  gone: Map<string, Route>,
+  context: ReconcileContext,
+  routes: CloudRoutes,
+  gone: Map<string, CloudRoute>,
 ): Promise<void> {
   const present = new Set((await routes.list()).map(keyOf))
   const wanted = context.read(nodes).only(routesOf).list().flatMap(routesOf)
@@ -46,7 +46,7 @@ async function reconcile(
 }
 
 /** One route per IP family that both the node and its pods have. Pure. */
-export function routesOf({ spec, status }: Node): readonly Route[] {
+export function routesOf({ spec, status }: Node): readonly CloudRoute[] {
   const addresses = (status.addresses ?? []).filter(({ type }) => type === 'InternalIP')
   const ranges = spec.podCIDRs ?? (spec.podCIDR ? [spec.podCIDR] : [])
   return ranges
@@ -57,6 +57,6 @@ export function routesOf({ spec, status }: Node): readonly Route[] {
     .filter(isDefined)
 }
 
-function keyOf({ destinationCidr, nodeAddress }: Route): string {
+function keyOf({ destinationCidr, nodeAddress }: CloudRoute): string {
   return `${destinationCidr} ${nodeAddress}`
 }

@@ -13,16 +13,16 @@ import { isConflict, isNotFound } from '../../lib/api/meta/status.ts'
 import type { Node, Service } from '../../lib/api/persisted.ts'
 import type { LoadBalancerStatus } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext } from '../framework/controller.ts'
 import { isNodeReady } from '../framework/node-state.ts'
-import { nothing } from '../framework/reads.ts'
+import { ignoreChanges } from '../framework/reads.ts'
 import type { LoadBalancers } from './provider.ts'
 
-export const cleanupFinalizer = 'service.kubernetes.io/load-balancer-cleanup'
+export const balancerCleanupFinalizer = 'service.kubernetes.io/load-balancer-cleanup'
 const excludedLabel = 'node.kubernetes.io/exclude-from-external-load-balancers'
 const deletionTaint = 'ToBeDeletedByClusterAutoscaler'
 
-export function serviceController(loadBalancers: LoadBalancers): Controller {
+export function serviceController(loadBalancers: LoadBalancers): ControllerDefinition {
   return {
     name: 'service-lb-controller',
     start: (setup) => {
@@ -64,7 +64,7 @@ export function isBalancerNode({ metadata, spec }: Node): boolean {
 }
 
 function isOurs({ metadata }: Service): boolean {
-  return (metadata.finalizers ?? []).includes(cleanupFinalizer)
+  return (metadata.finalizers ?? []).includes(balancerCleanupFinalizer)
 }
 
 /** The parts of a Node that affect load balancers. Its regular status reports must not call the cloud. */
@@ -73,7 +73,7 @@ function balancingFacts(node: Node): unknown {
 }
 
 async function reconcile(
-  context: ControllerContext,
+  context: ReconcileContext,
   loadBalancers: LoadBalancers,
   service: Service,
 ): Promise<void> {
@@ -86,10 +86,10 @@ async function reconcile(
     if (isWanted) {
       const isNew = !isOurs(service)
       if (isNew) report('Normal', 'EnsuringLoadBalancer', 'Ensuring load balancer')
-      const finalizers = [...(service.metadata.finalizers ?? []), cleanupFinalizer]
+      const finalizers = [...(service.metadata.finalizers ?? []), balancerCleanupFinalizer]
       const held = isNew ? await context.setFields(services, service, { metadata: { finalizers } }) : service
       if (!held) return
-      const all = context.read(services).only(nothing).list()
+      const all = context.read(services).only(ignoreChanges).list()
       await writeStatus(
         context,
         held,
@@ -99,7 +99,11 @@ async function reconcile(
     } else {
       report('Normal', 'DeletingLoadBalancer', 'Deleting load balancer')
       await context.irreversibly(() => loadBalancers.ensureDeleted(service))
-      await context.removeFinalizer(services, await writeStatus(context, service, {}), cleanupFinalizer)
+      await context.removeFinalizer(
+        services,
+        await writeStatus(context, service, {}),
+        balancerCleanupFinalizer,
+      )
       report('Normal', 'DeletedLoadBalancer', 'Deleted load balancer')
     }
   } catch (error) {
@@ -110,7 +114,7 @@ async function reconcile(
 }
 
 async function writeStatus(
-  context: ControllerContext,
+  context: ReconcileContext,
   service: Service,
   { ingress }: LoadBalancerStatus,
 ): Promise<Service> {

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { cronJobs } from '../../lib/api/batch/cron-job.ts'
 import { jobs } from '../../lib/api/batch/job.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 import type { CronJob } from '../../lib/api/types.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 
@@ -87,7 +87,7 @@ for (const isLeaderReplaced of [false, true])
       const minuteOf = (afterMinutes: number) =>
         new Date(world.store.platform.clock.wallMs() + afterMinutes * 60_000).getUTCMinutes()
       const edit = (schedule: string, labels = {}) => {
-        const time = formatTime(world.store.platform.clock.wallMs())
+        const time = formatApiTime(world.store.platform.clock.wallMs())
         const managedFields = [{ manager: 'user', time, fieldsV1: { 'f:spec': { 'f:schedule': {} } } }]
         api.change(cronJobs, 'default', 'cj', (known) => ({
           ...known,

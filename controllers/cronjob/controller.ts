@@ -6,7 +6,7 @@ import { cronJobs } from '../../lib/api/batch/cron-job.ts'
 import { jobs as jobResource } from '../../lib/api/batch/job.ts'
 import { isControlledBy } from '../../lib/api/meta/owner.ts'
 import { isAlreadyExists, isConflict, isNamespaceTerminating } from '../../lib/api/meta/status.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 import type { CronJob, Job, Named, Unsaved } from '../../lib/api/persisted.ts'
 import type { CronJobStatus } from '../../lib/api/types.ts'
 import { referenceTo } from '../../lib/client/index.ts'
@@ -14,15 +14,15 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { addOwnerIndexes, controllerIndex } from '../framework/adoption.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
-import { refusalOf, throwIfFailed } from '../framework/errors.ts'
+import type { ControllerDefinition, ReconcileContext, ReconcileResult } from '../framework/controller.ts'
+import { catchRejection, throwIfFailed } from '../framework/errors.ts'
 import { isSameStatus } from '../framework/status.ts'
 import { completionEvent, type CronEvent, type CronJobPlan, isJobFinished, planCronJob } from './plan.ts'
 import { rescheduledAtMs } from './rescheduling.ts'
 
 const component = 'cronjob-controller'
 
-export const cronJobController: Controller = {
+export const cronJobController: ControllerDefinition = {
   name: 'cronjob-controller',
   start: (setup) => {
     addOwnerIndexes(setup.watch(jobResource))
@@ -30,7 +30,7 @@ export const cronJobController: Controller = {
   },
 }
 
-async function reconcile(context: ControllerContext, cronJob: CronJob): Promise<ReconcileResult | void> {
+async function reconcile(context: ReconcileContext, cronJob: CronJob): Promise<ReconcileResult | void> {
   const { uid, namespace } = cronJob.metadata
   const jobs = context.read(jobResource)
   // A Job that has lost its owner reference still counts as active until it finishes.
@@ -56,7 +56,7 @@ async function reconcile(context: ControllerContext, cronJob: CronJob): Promise<
 }
 
 async function execute(
-  context: ControllerContext,
+  context: ReconcileContext,
   cronJob: CronJob,
   { status, ...plan }: CronJobPlan,
 ): Promise<void> {
@@ -74,9 +74,9 @@ async function execute(
     next = status
     if (plan.run) next = await start(context, cronJob, status, plan.run)
   }
-  let refusal = await refusalOf(run())
+  let refusal = await catchRejection(run())
   for (const job of plan.forget) {
-    const failure = await refusalOf(deleteJob(context, cronJob, job))
+    const failure = await catchRejection(deleteJob(context, cronJob, job))
     const wasActive = cronJob.status.active?.some(({ uid }) => uid === job.metadata.uid)
     if (failure && wasActive) record(completionEvent(job))
     refusal ??= failure
@@ -87,7 +87,7 @@ async function execute(
 
 /** Creates the Job for a run and returns the updated status. */
 async function start(
-  context: ControllerContext,
+  context: ReconcileContext,
   cronJob: CronJob,
   status: CronJobStatus,
   { job, scheduledMs }: NonNullable<CronJobPlan['run']>,
@@ -97,13 +97,13 @@ async function start(
   return {
     ...status,
     active: [...(status.active ?? []), referenceTo(made)],
-    lastScheduleTime: formatTime(scheduledMs),
+    lastScheduleTime: formatApiTime(scheduledMs),
   }
 }
 
 /** Creates the Job, or finds it if this CronJob already owns it. Undefined if neither is possible. */
 async function createJob(
-  context: ControllerContext,
+  context: ReconcileContext,
   cronJob: CronJob,
   job: Named<Unsaved<Job>>,
 ): Promise<Job | undefined> {
@@ -125,7 +125,7 @@ async function createJob(
   }
 }
 
-async function deleteJob(context: ControllerContext, cronJob: CronJob, job: Job): Promise<void> {
+async function deleteJob(context: ReconcileContext, cronJob: CronJob, job: Job): Promise<void> {
   const recorder = context.recorder(component)
   // A second deletion would replace the policy of the first, and could delete pods that a user has orphaned.
   if (job.metadata.deletionTimestamp !== undefined) return

@@ -10,13 +10,13 @@
  * Source: Kubernetes pkg/controller/cronjob/utils.go (mostRecentScheduleTime, nextScheduleTime).
  */
 import { type CronSchedule, nextCronTime, type OffsetAt } from '../../lib/api/batch/cron-schedule.ts'
-import { parseTime } from '../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../lib/api/meta/time.ts'
 import type { CronJob } from '../../lib/api/persisted.ts'
 
 /** More missed runs than this cause a warning. */
 export const missedMax = 100
 
-export interface Schedule {
+export interface ZonedSchedule {
   readonly schedule: CronSchedule
   readonly offsetAt: OffsetAt
 }
@@ -38,13 +38,13 @@ const clockCorrectionMs = 3 * 3_600_000
 
 export function dueRun(
   cronJob: CronJob,
-  { schedule, offsetAt }: Schedule,
+  { schedule, offsetAt }: ZonedSchedule,
   nowMs: number,
   rescheduledMs = -Infinity,
 ): Due {
   const next = (ms: number) => nextCronTime(schedule, ms, offsetAt)
   const recordedMs =
-    parseTime(cronJob.status.lastScheduleTime) ?? parseTime(cronJob.metadata.creationTimestamp) ?? nowMs
+    parseApiTime(cronJob.status.lastScheduleTime) ?? parseApiTime(cronJob.metadata.creationTimestamp) ?? nowMs
   const knownMs = Math.max(recordedMs, rescheduledMs)
   const lastMs = knownMs > nowMs + clockCorrectionMs ? nowMs - 60_000 : knownMs
   const { startingDeadlineSeconds: deadline } = cronJob.spec

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { cronJobs } from '../../lib/api/batch/cron-job.ts'
 import { nextCronTime, parseCron } from '../../lib/api/batch/cron-schedule.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 import { ownerReferenceFor } from '../../lib/api/meta/owner.ts'
 import type { CronJob, Job, Unsaved } from '../../lib/api/persisted.ts'
 import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
@@ -21,7 +21,7 @@ function cronJobOf(spec: Partial<CronJobSpec> = {}, status: CronJob['status'] = 
       name: 'cj',
       namespace: 'default',
       uid: 'uid-cj',
-      creationTimestamp: formatTime(epochMs),
+      creationTimestamp: formatApiTime(epochMs),
     }),
     spec: {
       schedule: '* * * * *',
@@ -36,7 +36,7 @@ function cronJobOf(spec: Partial<CronJobSpec> = {}, status: CronJob['status'] = 
 }
 
 function jobOf(name: string, ended?: 'Complete' | 'Failed', startMs = epochMs): Job {
-  const startTime = formatTime(startMs)
+  const startTime = formatApiTime(startMs)
   const conditions = ended ? [{ type: ended, status: 'True', lastTransitionTime: startTime }] : []
   return persisted<Unsaved<Job>>({
     apiVersion: 'batch/v1',
@@ -76,7 +76,7 @@ t.test(
   (t) => {
     t.equal(plan(cronJobOf(), minuteMs - 1).run, undefined)
     t.equal(plan(cronJobOf({ suspend: true }), 5 * minuteMs).run, undefined)
-    const lastScheduleTime = formatTime(epochMs + minuteMs)
+    const lastScheduleTime = formatApiTime(epochMs + minuteMs)
     t.equal(plan(cronJobOf({}, { lastScheduleTime }), minuteMs + 1).run, undefined)
     t.end()
   },
@@ -111,12 +111,12 @@ t.test('Forbid waits for the running Job, Replace deletes it, and Allow does nei
 t.test('finished and missing Jobs leave the active list, and the last success is recorded', (t) => {
   const ended = {
     ...jobOf('cj-1', 'Complete'),
-    status: { ...jobOf('cj-1', 'Complete').status, completionTime: formatTime(epochMs + 9000) },
+    status: { ...jobOf('cj-1', 'Complete').status, completionTime: formatApiTime(epochMs + 9000) },
   }
   const status = { active: [activeJob, { name: 'cj-0', uid: 'uid-cj-0' }] }
   const found = plan(cronJobOf({ suspend: true }, status), 0, [ended], ['uid-cj-0'])
   t.same(reasons(found), ['SawCompletedJob', 'MissingJob'])
-  t.match(found.status, { active: undefined, lastSuccessfulTime: formatTime(epochMs + 9000) })
+  t.match(found.status, { active: undefined, lastSuccessfulTime: formatApiTime(epochMs + 9000) })
   t.end()
 })
 
@@ -159,7 +159,7 @@ t.test('whenever syncs happen, each scheduled time runs at most once, and the la
         if (!run) continue
         if (made.has(run.scheduledMs) || run.scheduledMs > epochMs + nowMs) throw new Error('twice, or early')
         made.add(run.scheduledMs)
-        cronJob = cronJobOf({ schedule }, { lastScheduleTime: formatTime(run.scheduledMs) })
+        cronJob = cronJobOf({ schedule }, { lastScheduleTime: formatApiTime(run.scheduledMs) })
         if (plan(cronJob, nowMs).run) throw new Error('one more run was due')
       }
     }),

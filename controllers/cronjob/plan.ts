@@ -11,11 +11,11 @@ import { jobs as jobResource } from '../../lib/api/batch/job.ts'
 import { findTimeZone } from '../../lib/api/batch/time-zone.ts'
 import { findCondition, isConditionTrue } from '../../lib/api/meta/conditions.ts'
 import { apiVersionOf, ownerReferenceFor } from '../../lib/api/meta/owner.ts'
-import { formatTime, parseTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime, parseApiTime } from '../../lib/api/meta/time.ts'
 import type { CronJob, Job, Named, Unsaved } from '../../lib/api/persisted.ts'
 import type { CronJobStatus, ObjectReference } from '../../lib/api/types.ts'
 import { compareTexts } from '../framework/adoption.ts'
-import { dueRun, missedMax, type Schedule } from './due.ts'
+import { dueRun, missedMax, type ZonedSchedule } from './due.ts'
 
 export interface ObservedCronJob {
   readonly cronJob: CronJob
@@ -84,14 +84,14 @@ export function planCronJob(observed: ObservedCronJob): CronJobPlan {
 
 /** Whether the last run was at a time that the present schedule does not have. */
 export function isLastRunOffSchedule(cronJob: CronJob): boolean {
-  const lastMs = parseTime(cronJob.status.lastScheduleTime)
+  const lastMs = parseApiTime(cronJob.status.lastScheduleTime)
   const parsed = scheduleOf(cronJob)
   if (lastMs === undefined || 'reason' in parsed || parsed.schedule.kind === 'every') return false
   return nextCronTime(parsed.schedule, lastMs - 1, parsed.offsetAt) !== lastMs
 }
 
 /** Parses the schedule, or returns the event that reports why it is invalid. */
-function scheduleOf({ spec }: CronJob): Schedule | CronEvent {
+function scheduleOf({ spec }: CronJob): ZonedSchedule | CronEvent {
   const { schedule, timeZone } = spec
   const offsetAt = timeZone ? findTimeZone(timeZone) : () => 0
   if (!offsetAt) {
@@ -111,7 +111,7 @@ function scheduleOf({ spec }: CronJob): Schedule | CronEvent {
 function withRun(
   { cronJob, nowMs }: ObservedCronJob,
   plan: CronJobPlan,
-  due: { readonly scheduledMs: number; readonly missed: number; readonly schedule: Schedule },
+  due: { readonly scheduledMs: number; readonly missed: number; readonly schedule: ZonedSchedule },
 ): CronJobPlan {
   const { scheduledMs, missed } = due
   const { startingDeadlineSeconds: deadline, concurrencyPolicy } = cronJob.spec
@@ -119,7 +119,7 @@ function withRun(
   const job = jobFor(cronJob, due)
   const isMade =
     active.some(({ name }) => name === job.metadata.name) ||
-    parseTime(cronJob.status.lastScheduleTime) === scheduledMs
+    parseApiTime(cronJob.status.lastScheduleTime) === scheduledMs
   if (isMade) return plan
   const events = [...plan.events]
   if (missed > missedMax) {
@@ -128,7 +128,7 @@ function withRun(
     events.push({ type: 'Warning', reason: 'TooManyMissedTimes', message })
   }
   if (deadline !== undefined && deadline !== null && scheduledMs + deadline * 1000 < nowMs) {
-    const message = `Missed scheduled time to start a job: ${formatTime(scheduledMs)}`
+    const message = `Missed scheduled time to start a job: ${formatApiTime(scheduledMs)}`
     return { ...plan, events: [...events, { type: 'Warning', reason: 'MissSchedule', message }] }
   }
   if (concurrencyPolicy === 'Forbid' && active.length > 0) {
@@ -148,7 +148,7 @@ function withRun(
 /** The Job of a scheduled time. */
 function jobFor(
   cronJob: CronJob,
-  { scheduledMs, schedule }: { readonly scheduledMs: number; readonly schedule: Schedule },
+  { scheduledMs, schedule }: { readonly scheduledMs: number; readonly schedule: ZonedSchedule },
 ): Named<Unsaved<Job>> {
   const { name, namespace } = cronJob.metadata
   const { metadata, spec } = cronJob.spec.jobTemplate
@@ -169,11 +169,11 @@ function jobFor(
 
 /** Formats RFC 3339 with a zone offset. */
 function zonedTime(ms: number, offsetMs: number): string {
-  if (offsetMs === 0) return formatTime(ms)
+  if (offsetMs === 0) return formatApiTime(ms)
   const minutes = Math.abs(offsetMs) / 60_000
   const part = (value: number) => String(Math.floor(value)).padStart(2, '0')
   const distance = `${offsetMs < 0 ? '-' : '+'}${part(minutes / 60)}:${part(minutes % 60)}`
-  return formatTime(ms + offsetMs).replace('Z', distance)
+  return formatApiTime(ms + offsetMs).replace('Z', distance)
 }
 
 export function isJobFinished({ status }: Job): boolean {
@@ -204,8 +204,8 @@ function account(
       active = active.filter((reference) => reference.uid !== uid)
       if (!forget.includes(job)) events.push(completionEvent(job))
     }
-    const endMs = parseTime(completedAt(job))
-    if (endMs !== undefined && endMs > (parseTime(lastSuccessfulTime) ?? 0))
+    const endMs = parseApiTime(completedAt(job))
+    if (endMs !== undefined && endMs > (parseApiTime(lastSuccessfulTime) ?? 0))
       lastSuccessfulTime = completedAt(job)
   }
   for (const { name, uid = '' } of active) {
@@ -234,7 +234,7 @@ function completedAt({ status }: Job): string | undefined {
 /** The oldest finished Jobs beyond each of the two history limits. */
 function outdated({ cronJob, jobs }: ObservedCronJob): readonly Job[] {
   const { successfulJobsHistoryLimit: good, failedJobsHistoryLimit: bad } = cronJob.spec
-  const startOf = ({ status }: Job) => parseTime(status.startTime) ?? Number.POSITIVE_INFINITY
+  const startOf = ({ status }: Job) => parseApiTime(status.startTime) ?? Number.POSITIVE_INFINITY
   const ended = jobs
     .filter((job) => isJobFinished(job) && job.metadata.deletionTimestamp === undefined)
     .sort((a, b) => compareStarts(startOf(a), startOf(b)) || compareTexts(a.metadata.name, b.metadata.name))

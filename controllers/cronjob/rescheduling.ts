@@ -4,17 +4,17 @@
  */
 import { cronJobs } from '../../lib/api/batch/cron-job.ts'
 import { valueAt } from '../../lib/api/meta/json.ts'
-import { parseTime } from '../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../lib/api/meta/time.ts'
 import type { CronJob } from '../../lib/api/persisted.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ReconcileContext } from '../framework/controller.ts'
 import { isLastRunOffSchedule } from './plan.ts'
 
 const nothingSeen = (): { schedule?: string; editedMs?: number | undefined } => ({})
 
 /** Undefined if no edit is known. @throws ApiError, NetworkError */
 export async function rescheduledAtMs(
-  context: ControllerContext,
+  context: ReconcileContext,
   cronJob: CronJob,
 ): Promise<number | undefined> {
   const seen = context.memory(nothingSeen)
@@ -28,14 +28,14 @@ export async function rescheduledAtMs(
 /**
  * An edit before this leader's term shows in the last run. The managed fields, which no cache has, date it.
  */
-async function earlierEditMs({ client }: ControllerContext, cronJob: CronJob): Promise<number | undefined> {
+async function earlierEditMs({ client }: ReconcileContext, cronJob: CronJob): Promise<number | undefined> {
   if (!isLastRunOffSchedule(cronJob)) return undefined
   const { metadata } = await client.resource(cronJobs, cronJob.metadata.namespace).get(cronJob.metadata.name)
   const timesMs = (metadata.managedFields ?? [])
     .filter(({ fieldsV1 }) =>
       ['f:schedule', 'f:timeZone'].some((field) => valueAt(fieldsV1, ['f:spec', field])),
     )
-    .map(({ time }) => parseTime(time))
+    .map(({ time }) => parseApiTime(time))
     .filter(isDefined)
   return timesMs.length > 0 ? Math.max(...timesMs) : undefined
 }

@@ -4,13 +4,13 @@ import { daemonSets } from '../../lib/api/apps/daemon-set.ts'
 import { pods } from '../../lib/api/core/pod.ts'
 import { withValueAt } from '../../lib/api/meta/json.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-import { epochMs, podOf } from '../testing/objects.ts'
+import { epochMs, testPod } from '../testing/objects.ts'
 import { untilAllAvailableMs } from './controller.ts'
 
 t.test('a surge is checked again when the new pod beside an available one becomes available', async (t) => {
   const nowMs = epochMs + 60_000
-  const old = podOf({ name: 'old', nodeName: 'n1' })
-  const surged = podOf({ name: 'new', nodeName: 'n1', readySinceMs: nowMs })
+  const old = testPod({ name: 'old', nodeName: 'n1' })
+  const surged = testPod({ name: 'new', nodeName: 'n1', readySinceMs: nowMs })
   t.equal(untilAllAvailableMs([old, surged], 5, nowMs), 5000)
   t.equal(untilAllAvailableMs([old], 5, nowMs), undefined)
 })

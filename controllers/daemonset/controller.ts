@@ -11,7 +11,7 @@ import { labelSelectorFrom } from '../../lib/api/meta/selector.ts'
 import type { DaemonSet, Pod } from '../../lib/api/persisted.ts'
 import { keyOf } from '../../lib/client/index.ts'
 import { addOwnerIndexes, adoptAndRelease } from '../framework/adoption.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext, ReconcileResult } from '../framework/controller.ts'
 import { throwIfFailed } from '../framework/errors.ts'
 import { createPods, deletePods, uncertainWaitMs, untilAvailableMs } from '../framework/pod-control.ts'
 import {
@@ -34,7 +34,7 @@ type Failures = Map<string, { readonly count: number; readonly untilMs: number }
 
 const noFailures = (): Failures => new Map()
 
-export const daemonSetController: Controller = {
+export const daemonSetController: ControllerDefinition = {
   name: component,
   start: (setup) => {
     addOwnerIndexes(setup.watch(podResource))
@@ -44,7 +44,7 @@ export const daemonSetController: Controller = {
   },
 }
 
-async function reconcile(context: ControllerContext, set: DaemonSet): Promise<ReconcileResult | void> {
+async function reconcile(context: ReconcileContext, set: DaemonSet): Promise<ReconcileResult | void> {
   const history = await syncHistory(context, daemonSets, set, emptyStatus)
   const selector = labelSelectorFrom(set.spec.selector)
   const adoption = { owner: set, ownerResource: daemonSets, resource: podResource, selector }
@@ -106,7 +106,7 @@ const emptyStatus = {
 }
 
 async function execute(
-  context: ControllerContext,
+  context: ReconcileContext,
   set: DaemonSet,
   hash: string,
   plan: DaemonSetPlan,

@@ -4,7 +4,7 @@ import { daemonSets } from '../../lib/api/apps/daemon-set.ts'
 import type { DaemonSet, Node, Pod, Unsaved } from '../../lib/api/persisted.ts'
 import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
-import { epochMs, nodeOf, podOf } from '../testing/objects.ts'
+import { epochMs, testNode, testPod } from '../testing/objects.ts'
 import { daemonPod, fitOf, targetNode } from './node-fit.ts'
 import { planDaemonSet } from './plan.ts'
 
@@ -24,11 +24,11 @@ function setOf(
 }
 
 const tainted = (name: string, key: string, effect: string): Node =>
-  nodeOf(name, { taints: { taints: [{ key, effect }] } })
+  testNode(name, { taints: { taints: [{ key, effect }] } })
 
 t.test('node name, labels and taints decide placement, and NoSchedule keeps an existing pod', (t) => {
   const set = setOf()
-  t.same(fitOf(set, nodeOf('n1')), { shouldRun: true, mayStay: true })
+  t.same(fitOf(set, testNode('n1')), { shouldRun: true, mayStay: true })
   t.same(fitOf(set, tainted('n1', 'team', 'NoSchedule')), { shouldRun: false, mayStay: true })
   t.same(fitOf(set, tainted('n1', 'team', 'NoExecute')), { shouldRun: false, mayStay: false })
   for (const key of ['unschedulable', 'memory-pressure']) {
@@ -37,7 +37,7 @@ t.test('node name, labels and taints decide placement, and NoSchedule keeps an e
   t.ok(fitOf(set, tainted('n1', 'node.kubernetes.io/unreachable', 'NoExecute')).shouldRun)
   const template = { spec: { containers: [], nodeSelector: { disk: 'ssd' } } }
   const selective = persisted<Unsaved<DaemonSet>>({ ...set, spec: { ...set.spec, template } })
-  t.notOk(fitOf(selective, nodeOf('n1')).shouldRun)
+  t.notOk(fitOf(selective, testNode('n1')).shouldRun)
   t.end()
 })
 
@@ -69,7 +69,7 @@ class Model {
   step(): boolean {
     const plan = this.plan()
     this.pods = this.pods.filter(({ metadata }) => metadata.deletionTimestamp === undefined)
-    this.pods = this.pods.map((pod) => ({ ...pod, status: podOf({ name: 'x' }).status }))
+    this.pods = this.pods.map((pod) => ({ ...pod, status: testPod({ name: 'x' }).status }))
     const gone = new Set(plan.delete.map(({ metadata }) => metadata.uid))
     this.pods = this.pods.map((pod) =>
       gone.has(pod.metadata.uid)
@@ -79,7 +79,7 @@ class Model {
     for (const nodeName of plan.create) {
       this.#created += 1
       this.pods.push(
-        podOf({
+        testPod({
           name: `agent-${this.#created}`,
           phase: 'Pending',
           nodeName,
@@ -113,7 +113,7 @@ class Model {
   }
 }
 
-const nodesOf = (count: number) => Array.from({ length: count }, (_, index) => nodeOf(`n${index}`))
+const nodesOf = (count: number) => Array.from({ length: count }, (_, index) => testNode(`n${index}`))
 
 t.test('every node gets one pod, and the pod of a deleted node is removed', (t) => {
   const model = new Model(setOf(), nodesOf(3))
@@ -133,7 +133,7 @@ t.test('every node gets one pod, and the pod of a deleted node is removed', (t) 
 
 t.test('a failed pod is replaced, and reported', (t) => {
   const model = new Model(setOf(), nodesOf(1))
-  model.pods = [podOf({ name: 'bad', phase: 'Failed', nodeName: 'n0' })]
+  model.pods = [testPod({ name: 'bad', phase: 'Failed', nodeName: 'n0' })]
   const plan = model.plan()
   t.same(
     plan.delete.map(({ metadata }) => metadata.name),
@@ -190,8 +190,8 @@ t.test('with surge, broken pods are all replaced at once', async (t) => {
   const names = ['n1', 'n2', 'n3', 'n4']
   const plan = planDaemonSet({
     set: setOf({ maxSurge: 1, maxUnavailable: 0 }),
-    nodes: names.map((name) => nodeOf(name)),
-    pods: names.map((name, index) => podOf({ name, nodeName: name, ready: index < 2 })),
+    nodes: names.map((name) => testNode(name)),
+    pods: names.map((name, index) => testPod({ name, nodeName: name, ready: index < 2 })),
     hash: 'new',
     nowMs: epochMs + 1000,
     mayReplaceFailed: () => true,
@@ -202,8 +202,8 @@ t.test('with surge, broken pods are all replaced at once', async (t) => {
 t.test('with surge, the available one of two equally old and outdated pods is kept', async (t) => {
   const plan = planDaemonSet({
     set: setOf({ maxSurge: 1, maxUnavailable: 0 }),
-    nodes: [nodeOf('n1')],
-    pods: ['a', 'b'].map((name) => podOf({ name, nodeName: 'n1', ready: name === 'b' })),
+    nodes: [testNode('n1')],
+    pods: ['a', 'b'].map((name) => testPod({ name, nodeName: 'n1', ready: name === 'b' })),
     hash: 'new',
     nowMs: epochMs + 1000,
     mayReplaceFailed: () => true,

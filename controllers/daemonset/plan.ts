@@ -16,11 +16,11 @@ import {
   isPodTerminating,
 } from '../../lib/api/core/pod-conditions.ts'
 import { resolveIntOrPercent } from '../../lib/api/meta/int-or-string.ts'
-import { parseTime } from '../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../lib/api/meta/time.ts'
 import type { DaemonSet, Node, Pod } from '../../lib/api/persisted.ts'
 import type { DaemonSetStatus } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import { byName, compareTexts } from '../framework/adoption.ts'
+import { byNameAndUid, compareTexts } from '../framework/adoption.ts'
 import { podBurstMax } from '../framework/pod-control.ts'
 import { revisionHashLabel } from '../framework/revisions.ts'
 import { fitOf, generationLabel, type NodeFit, targetNode } from './node-fit.ts'
@@ -97,7 +97,7 @@ function viewsOf(observed: ObservedDaemonSet): readonly NodeView[] {
     const name = targetNode(pod)
     if (name !== undefined) byNode.set(name, [...(byNode.get(name) ?? []), pod])
   }
-  return [...nodes].sort(byName).map((node) => {
+  return [...nodes].sort(byNameAndUid).map((node) => {
     const nodeName = node.metadata.name
     const here = (byNode.get(nodeName) ?? []).sort((a, b) => byAge(observed, a, b))
     return {
@@ -112,7 +112,7 @@ function viewsOf(observed: ObservedDaemonSet): readonly NodeView[] {
 /** Scheduled pods come first. Of those created in the same second, an outdated one is the older. */
 function byAge(observed: ObservedDaemonSet, a: Pod, b: Pod): number {
   const difference =
-    (parseTime(a.metadata.creationTimestamp) ?? 0) - (parseTime(b.metadata.creationTimestamp) ?? 0)
+    (parseApiTime(a.metadata.creationTimestamp) ?? 0) - (parseApiTime(b.metadata.creationTimestamp) ?? 0)
   return (
     Number(isPodScheduled(b)) - Number(isPodScheduled(a)) ||
     difference ||

@@ -7,7 +7,7 @@ import { trusted } from '../../lib/api/meta/json.ts'
 import { controllerOf } from '../../lib/api/meta/owner.ts'
 import type { ReplicaSet } from '../../lib/api/persisted.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-import { deploymentOf, podOf } from '../testing/objects.ts'
+import { deploymentOf, testPod } from '../testing/objects.ts'
 import { planDeployment } from './plan.ts'
 
 /** The ReplicaSets of a Deployment whose collision count is 1, at once or before a response can arrive. */
@@ -93,7 +93,7 @@ t.test('a Recreate rollout waits for an old pod that the cache lacks', async (t)
   await world.until(() => world.replicaSetCount() === 1, 'the old ReplicaSet')
   const [old] = world.api.all(replicaSets)
   assert(old)
-  world.api.set(pods, podOf({ name: 'old', owner: { object: old, resource: replicaSets } }))
+  world.api.set(pods, testPod({ name: 'old', owner: { object: old, resource: replicaSets } }))
   world.api.set(deployments, recreated('web:2'))
   await world.run(20_000)
   t.same(

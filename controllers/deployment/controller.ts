@@ -13,16 +13,16 @@ import type { DeploymentStatus, ReplicaSet } from '../../lib/api/types.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { messageOf, unreachable } from '../../lib/platform/assert.ts'
 import { addOwnerIndexes, adoptAndRelease, controllerIndex } from '../framework/adoption.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext, ReconcileResult } from '../framework/controller.ts'
 import { isSameStatus } from '../framework/status.ts'
-import { type DeploymentAction, type DeploymentPlan, sizeOf } from './draft.ts'
+import { type DeploymentAction, type DeploymentPlan, replicaSetSize } from './draft.ts'
 import { planDeployment } from './plan.ts'
 import { hasProgressDeadline, withCondition } from './status.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
 
 const component = 'deployment-controller'
 
-export const deploymentController: Controller = {
+export const deploymentController: ControllerDefinition = {
   name: 'deployment-controller',
   start: (setup) => {
     addOwnerIndexes(setup.watch(replicaSets))
@@ -31,10 +31,7 @@ export const deploymentController: Controller = {
   },
 }
 
-async function reconcile(
-  context: ControllerContext,
-  deployment: Deployment,
-): Promise<ReconcileResult | void> {
+async function reconcile(context: ReconcileContext, deployment: Deployment): Promise<ReconcileResult | void> {
   const selector = labelSelectorFrom(deployment.spec.selector)
   if (isEverything(selector)) {
     const message = 'This deployment is selecting all pods. A non-empty selector is required.'
@@ -54,7 +51,7 @@ async function reconcile(
 }
 
 async function writeStatus(
-  context: ControllerContext,
+  context: ReconcileContext,
   deployment: Deployment,
   status: DeploymentStatus,
 ): Promise<void> {
@@ -66,7 +63,7 @@ async function writeStatus(
  * Writes ReplicaSets, then the status, then annotations. The reverse order would make the status conflict.
  */
 async function execute(
-  context: ControllerContext,
+  context: ReconcileContext,
   deployment: Deployment,
   plan: DeploymentPlan,
 ): Promise<void> {
@@ -91,7 +88,7 @@ async function execute(
 
 /** Performs one action. Returns a new status if the outcome invalidates the planned one. */
 async function perform(
-  context: ControllerContext,
+  context: ReconcileContext,
   deployment: Deployment,
   action: DeploymentAction,
 ): Promise<DeploymentStatus | void> {
@@ -117,7 +114,7 @@ async function perform(
 }
 
 function recordScale(
-  context: ControllerContext,
+  context: ReconcileContext,
   deployment: Deployment,
   set: ReplicaSet,
   { from, to }: { readonly from: number; readonly to: number },
@@ -131,7 +128,7 @@ function recordScale(
  * Creates the new ReplicaSet. The Deployment would have adopted a usable one, so a taken name is a collision.
  */
 async function createSet(
-  context: ControllerContext,
+  context: ReconcileContext,
   deployment: Deployment,
   replicaSet: Named<ReplicaSet>,
 ): Promise<DeploymentStatus | void> {
@@ -143,12 +140,12 @@ async function createSet(
     return { ...deployment.status, collisionCount }
   }
   await context.create(replicaSets, replicaSet)
-  if (sizeOf(replicaSet) > 0)
-    recordScale(context, deployment, replicaSet, { from: 0, to: sizeOf(replicaSet) })
+  if (replicaSetSize(replicaSet) > 0)
+    recordScale(context, deployment, replicaSet, { from: 0, to: replicaSetSize(replicaSet) })
 }
 
 function withCreateError(
-  context: ControllerContext,
+  context: ReconcileContext,
   deployment: Deployment,
   message: string,
 ): DeploymentStatus {

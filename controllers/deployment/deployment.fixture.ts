@@ -5,10 +5,15 @@
 import type { Deployment, Identified, Unsaved } from '../../lib/api/persisted.ts'
 import { persisted } from '../../lib/api/testing/persisted-meta.ts'
 import type { DeploymentSpec, ReplicaSet } from '../../lib/api/types.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 import { compareTexts } from '../framework/adoption.ts'
 import { epochMs } from '../testing/objects.ts'
-import { desiredReplicasAnnotation, type DeploymentPlan, maxReplicasAnnotation, sizeOf } from './draft.ts'
+import {
+  desiredReplicasAnnotation,
+  type DeploymentPlan,
+  maxReplicasAnnotation,
+  replicaSetSize,
+} from './draft.ts'
 import { planDeployment } from './plan.ts'
 
 const stepsMax = 200
@@ -53,12 +58,12 @@ export class DeploymentModel {
   /** Replica counts by image, sorted. */
   sizes(): Record<string, number> {
     const byImage = [...this.replicaSets].sort((a, b) => compareTexts(imageOf(a), imageOf(b)))
-    return Object.fromEntries(byImage.map((set) => [imageOf(set), sizeOf(set)]))
+    return Object.fromEntries(byImage.map((set) => [imageOf(set), replicaSetSize(set)]))
   }
 
   totals(): { total: number; available: number } {
     return {
-      total: this.replicaSets.reduce((sum, set) => sum + sizeOf(set), 0),
+      total: this.replicaSets.reduce((sum, set) => sum + replicaSetSize(set), 0),
       available: this.replicaSets.reduce((sum, set) => sum + (set.status?.availableReplicas ?? 0), 0),
     }
   }
@@ -68,7 +73,7 @@ export class DeploymentModel {
    */
   availableWithin(): number {
     return this.replicaSets.reduce(
-      (sum, set) => sum + Math.min(sizeOf(set), set.status?.availableReplicas ?? 0),
+      (sum, set) => sum + Math.min(replicaSetSize(set), set.status?.availableReplicas ?? 0),
       0,
     )
   }
@@ -119,7 +124,7 @@ export class DeploymentModel {
   /** Acts as the ReplicaSet controller: updates each status to match its spec. */
   followSizes(): void {
     this.replicaSets = this.replicaSets.map((set) => {
-      const size = sizeOf(set)
+      const size = replicaSetSize(set)
       const available = Math.min(set.status?.availableReplicas ?? 0, size)
       return withStatus(set, size, available)
     })
@@ -167,7 +172,7 @@ export class DeploymentModel {
       case 'create-replica-set': {
         this.#uids += 1
         const { metadata } = action.replicaSet
-        const creationTimestamp = formatTime(this.nowMs + this.#uids * 1000)
+        const creationTimestamp = formatApiTime(this.nowMs + this.#uids * 1000)
         const named = { ...metadata, uid: `set-${this.#uids}`, generation: 1, creationTimestamp }
         this.replicaSets.push({ ...action.replicaSet, metadata: named })
         return

@@ -8,7 +8,7 @@ import { podTemplateHashLabel } from '../../lib/api/meta/labels.ts'
 import { resolveIntOrPercent } from '../../lib/api/meta/int-or-string.ts'
 import { deepEqual, isArray, isObject } from '../../lib/api/meta/json.ts'
 import { canonicalAmount } from '../../lib/api/meta/quantity.ts'
-import { parseTime } from '../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../lib/api/meta/time.ts'
 import type { Deployment, Identified, Named } from '../../lib/api/persisted.ts'
 import type { DeploymentStatus, ObjectMeta, PodTemplateSpec, ReplicaSet } from '../../lib/api/types.ts'
 import { compareTexts } from '../framework/adoption.ts'
@@ -47,7 +47,7 @@ export interface ObservedDeployment {
   readonly nowMs: number
 }
 
-export interface Draft {
+export interface RolloutDraft {
   readonly deployment: Deployment
   /** The ReplicaSets with another template, oldest first. */
   old: ReplicaSet[]
@@ -59,7 +59,7 @@ export interface Draft {
   readonly observed: ObservedDeployment
 }
 
-export function draftOf(observed: ObservedDeployment): Draft {
+export function draftOf(observed: ObservedDeployment): RolloutDraft {
   const { deployment } = observed
   const sets = [...observed.replicaSets].sort(byAge)
   const current = sets.find((set) => isSameTemplate(set.spec?.template, deployment.spec.template))
@@ -76,16 +76,16 @@ export function draftOf(observed: ObservedDeployment): Draft {
 /** Oldest first, then by name. */
 export function byAge(a: ReplicaSet, b: ReplicaSet): number {
   const difference =
-    (parseTime(a.metadata.creationTimestamp) ?? 0) - (parseTime(b.metadata.creationTimestamp) ?? 0)
+    (parseApiTime(a.metadata.creationTimestamp) ?? 0) - (parseApiTime(b.metadata.creationTimestamp) ?? 0)
   return difference || compareTexts(a.metadata.name, b.metadata.name)
 }
 
 /** All ReplicaSets, oldest first, with the new one last. */
-export function allSets(draft: Draft): readonly ReplicaSet[] {
+export function allSets(draft: RolloutDraft): readonly ReplicaSet[] {
   return draft.current ? [...draft.old, draft.current] : draft.old
 }
 
-export function sizeOf(set: ReplicaSet | undefined): number {
+export function replicaSetSize(set: ReplicaSet | undefined): number {
   return set ? (set.spec?.replicas ?? 1) : 0
 }
 
@@ -189,7 +189,7 @@ export function annotatedNumber(set: ReplicaSet, annotation: string): number | u
 }
 
 /** Replaces a ReplicaSet in the draft. */
-export function replaceSet(draft: Draft, previous: ReplicaSet, next: ReplicaSet): void {
+export function replaceSet(draft: RolloutDraft, previous: ReplicaSet, next: ReplicaSet): void {
   if (draft.current === previous) draft.current = next
   else draft.old = draft.old.map((set) => (set === previous ? next : set))
 }
@@ -198,9 +198,9 @@ export function replaceSet(draft: Draft, previous: ReplicaSet, next: ReplicaSet)
  * Scales a ReplicaSet and updates its annotations. Returns true if the count changes. Repeated calls for one
  * ReplicaSet are merged into one action, in the place of the last.
  */
-export function scale(draft: Draft, set: ReplicaSet, replicas: number): boolean {
+export function scaleReplicaSet(draft: RolloutDraft, set: ReplicaSet, replicas: number): boolean {
   const annotations = replicaAnnotations(draft.deployment)
-  const isSized = sizeOf(set) === replicas
+  const isSized = replicaSetSize(set) === replicas
   const isAnnotated = Object.entries(annotations).every(
     ([key, value]) => set.metadata.annotations?.[key] === value,
   )
@@ -211,7 +211,7 @@ export function scale(draft: Draft, set: ReplicaSet, replicas: number): boolean 
     spec: { ...set.spec, selector: set.spec?.selector ?? {}, replicas },
   }
   replaceSet(draft, set, next)
-  const scaled = { from: sizeOf(set), to: replicas }
+  const scaled = { from: replicaSetSize(set), to: replicas }
   const pending = draft.actions.findIndex((action) => 'replicaSet' in action && action.replicaSet === set)
   const earlier = draft.actions[pending]
   if (earlier?.type === 'update-replica-set') {

@@ -4,7 +4,7 @@ import { findCondition } from '../../lib/api/meta/conditions.ts'
 import type { Deployment, DeploymentSpec } from '../../lib/api/types.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { deploymentOf, epochMs } from '../testing/objects.ts'
-import { desiredReplicasAnnotation, fenceposts, maxReplicasAnnotation, sizeOf } from './draft.ts'
+import { desiredReplicasAnnotation, fenceposts, maxReplicasAnnotation, replicaSetSize } from './draft.ts'
 import { DeploymentModel } from './deployment.fixture.ts'
 import { planDeployment } from './plan.ts'
 import { isComplete } from './status.ts'
@@ -121,7 +121,7 @@ function checkStep(
 ): void {
   const { maxSurge, maxUnavailable } = fenceposts(model.deployment)
   const replicas = model.deployment.spec.replicas
-  const total = model.replicaSets.reduce((sum, set) => sum + sizeOf(set), 0)
+  const total = model.replicaSets.reduce((sum, set) => sum + replicaSetSize(set), 0)
   if (total > Math.max(before.total, replicas + maxSurge)) {
     throw new Error(`${total} pods wanted, from ${before.total}, with ${replicas} + ${maxSurge} allowed`)
   }

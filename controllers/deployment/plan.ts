@@ -10,7 +10,7 @@
  */
 import {
   type DeploymentPlan,
-  type Draft,
+  type RolloutDraft,
   draftOf,
   isRollingUpdate,
   type ObservedDeployment,
@@ -37,20 +37,20 @@ export function planDeployment(observed: ObservedDeployment): DeploymentPlan {
   return isRollingUpdate(observed.deployment) ? planRolling(draft) : planRecreate(draft)
 }
 
-function planPaused(draft: Draft): DeploymentPlan {
+function planPaused(draft: RolloutDraft): DeploymentPlan {
   syncCurrentSet(draft)
   scaleToReplicas(draft)
   planCleanup(draft)
   return { actions: draft.actions, status: countedStatus(draft) }
 }
 
-function planScaled(draft: Draft): DeploymentPlan {
+function planScaled(draft: RolloutDraft): DeploymentPlan {
   syncCurrentSet(draft)
   scaleToReplicas(draft)
   return { actions: draft.actions, status: countedStatus(draft) }
 }
 
-function planRolling(draft: Draft): DeploymentPlan {
+function planRolling(draft: RolloutDraft): DeploymentPlan {
   if (!draft.current) {
     createCurrentSet(draft)
     return finish(draft)
@@ -59,7 +59,7 @@ function planRolling(draft: Draft): DeploymentPlan {
   return finishWithCleanup(draft)
 }
 
-function planRecreate(draft: Draft): DeploymentPlan {
+function planRecreate(draft: RolloutDraft): DeploymentPlan {
   if (draft.current && syncCurrentSet(draft)) return finish(draft)
   if (scaleOldSetsToZero(draft) || areOldPodsRunning(draft)) return finish(draft)
   if (!draft.current) {
@@ -70,12 +70,12 @@ function planRecreate(draft: Draft): DeploymentPlan {
   return finishWithCleanup(draft)
 }
 
-function finish(draft: Draft): DeploymentPlan {
+function finish(draft: RolloutDraft): DeploymentPlan {
   const status = rolloutStatus(draft)
   return { actions: draft.actions, status, requeueAfterMs: progressCheckAfterMs(draft, status) }
 }
 
-function finishWithCleanup(draft: Draft): DeploymentPlan {
+function finishWithCleanup(draft: RolloutDraft): DeploymentPlan {
   if (isComplete(draft.deployment, draft.deployment.status)) planCleanup(draft)
   return finish(draft)
 }

@@ -12,7 +12,7 @@ import type { Deployment, Named } from '../../lib/api/persisted.ts'
 import type { ReplicaSet } from '../../lib/api/types.ts'
 import {
   annotatedNumber,
-  type Draft,
+  type RolloutDraft,
   desiredReplicas,
   replaceSet,
   replicaAnnotations,
@@ -38,18 +38,18 @@ const ownAnnotations: ReadonlySet<string> = new Set([
 ])
 
 /** A ReplicaSet's revision, or 0. It is an int64, hence the bigint. */
-export function revisionOf(set: ReplicaSet): bigint {
+export function replicaSetRevisionOf(set: ReplicaSet): bigint {
   const text = set.metadata.annotations?.[revisionAnnotation] ?? ''
   return /^-?\d{1,19}$/.test(text) ? BigInt(text) : 0n
 }
 
 /** One more than the highest old revision. */
 function nextRevision(old: readonly ReplicaSet[]): bigint {
-  return old.map(revisionOf).reduce((highest, each) => (each > highest ? each : highest), 0n) + 1n
+  return old.map(replicaSetRevisionOf).reduce((highest, each) => (each > highest ? each : highest), 0n) + 1n
 }
 
 /** Updates the new ReplicaSet's annotations and minReadySeconds. Returns true if anything changed. */
-export function syncCurrentSet(draft: Draft): boolean {
+export function syncCurrentSet(draft: RolloutDraft): boolean {
   const { current, deployment } = draft
   if (!current) return false
   const annotations = currentAnnotations(deployment, current, nextRevision(draft.old))
@@ -70,7 +70,7 @@ export function syncCurrentSet(draft: Draft): boolean {
 }
 
 /** Plans the new ReplicaSet of a Deployment that has none. */
-export function createCurrentSet(draft: Draft): void {
+export function createCurrentSet(draft: RolloutDraft): void {
   const { deployment } = draft
   const empty = newReplicaSet(draft, 0)
   const size = newSetSize({ ...draft, current: empty })
@@ -89,7 +89,7 @@ export function createCurrentSet(draft: Draft): void {
 }
 
 /** Builds the ReplicaSet for the Deployment's template, named after its hash. Pure. */
-function newReplicaSet(draft: Draft, replicas: number): Named<ReplicaSet> {
+function newReplicaSet(draft: RolloutDraft, replicas: number): Named<ReplicaSet> {
   const { deployment, old } = draft
   const { template, selector, minReadySeconds } = deployment.spec
   const hash = podTemplateHash(template, deployment.status.collisionCount)
@@ -131,7 +131,7 @@ function currentAnnotations(
   const known = current.metadata.annotations ?? {}
   const next: Record<string, string> = { ...known, ...inheritedAnnotations(deployment) }
   const oldRevision = known[revisionAnnotation]
-  if (revisionOf(current) < revision) {
+  if (replicaSetRevisionOf(current) < revision) {
     next[revisionAnnotation] = String(revision)
     if (oldRevision !== undefined) {
       next[revisionHistoryAnnotation] = appendHistory(known[revisionHistoryAnnotation], oldRevision)
@@ -148,7 +148,7 @@ function appendHistory(history: string | undefined, revision: string): string {
   return revisions.join(',')
 }
 
-function annotateRevision(draft: Draft, current: ReplicaSet): void {
+function annotateRevision(draft: RolloutDraft, current: ReplicaSet): void {
   const revision = current.metadata.annotations?.[revisionAnnotation]
   if (revision === undefined || draft.deployment.metadata.annotations?.[revisionAnnotation] === revision)
     return
@@ -156,7 +156,7 @@ function annotateRevision(draft: Draft, current: ReplicaSet): void {
 }
 
 /** Records on the Deployment that its new ReplicaSet already existed, as after a rollback or an adoption. */
-function setFoundCondition(draft: Draft, current: ReplicaSet): void {
+function setFoundCondition(draft: RolloutDraft, current: ReplicaSet): void {
   annotateRevision(draft, current)
   const { conditions } = draft.status
   if (!hasProgressDeadline(draft.deployment) || conditions?.some(({ type }) => type === 'Progressing')) return
@@ -173,11 +173,11 @@ function setFoundCondition(draft: Draft, current: ReplicaSet): void {
  * Deletes the oldest ReplicaSets beyond `revisionHistoryLimit`, if they are empty and their status is
  * current.
  */
-export function planCleanup(draft: Draft): void {
+export function planCleanup(draft: RolloutDraft): void {
   const limit = draft.deployment.spec.revisionHistoryLimit
   if (limit === 2147483647) return
   const alive = draft.old.filter((set) => set.metadata.deletionTimestamp === undefined)
-  const byRevision = [...alive].sort((a, b) => (revisionOf(a) < revisionOf(b) ? -1 : 1))
+  const byRevision = [...alive].sort((a, b) => (replicaSetRevisionOf(a) < replicaSetRevisionOf(b) ? -1 : 1))
   for (const replicaSet of byRevision.slice(0, Math.max(alive.length - limit, 0))) {
     const { status, spec, metadata } = replicaSet
     const isBusy = (status?.replicas ?? 0) !== 0 || (spec?.replicas ?? 1) !== 0
@@ -187,7 +187,7 @@ export function planCleanup(draft: Draft): void {
 }
 
 /** Whether `spec.replicas` differs from the desired-replicas annotation of an active ReplicaSet. */
-export function isScalingEvent(draft: Draft): boolean {
+export function isScalingEvent(draft: RolloutDraft): boolean {
   const sets = draft.current ? [...draft.old, draft.current] : draft.old
   return sets.some((set) => {
     const desired = annotatedNumber(set, desiredReplicasAnnotation)

@@ -11,43 +11,43 @@ import type { ReplicaSet } from '../../lib/api/types.ts'
 import {
   allSets,
   availableOf,
-  type Draft,
+  type RolloutDraft,
   desiredReplicas,
   fenceposts,
   isRollingUpdate,
-  scale,
-  sizeOf,
+  scaleReplicaSet,
+  replicaSetSize,
   sum,
 } from './draft.ts'
 
 /** The replica count that the strategy currently allows for the new ReplicaSet. */
-export function newSetSize(draft: Draft): number {
+export function newSetSize(draft: RolloutDraft): number {
   const { deployment, current } = draft
   const replicas = desiredReplicas(deployment)
   if (!isRollingUpdate(deployment)) return replicas
-  const size = sizeOf(current)
-  const total = sum(allSets(draft), sizeOf)
+  const size = replicaSetSize(current)
+  const total = sum(allSets(draft), replicaSetSize)
   const surgeLeft = replicas + fenceposts(deployment).maxSurge - total
   return surgeLeft <= 0 ? size : size + Math.min(surgeLeft, replicas - size)
 }
 
 /** Scales the new ReplicaSet. Returns true if its count changes. */
-export function scaleCurrentSet(draft: Draft): boolean {
+export function scaleCurrentSet(draft: RolloutDraft): boolean {
   const { current, deployment } = draft
   if (!current) return false
   const replicas = desiredReplicas(deployment)
-  if (sizeOf(current) === replicas) return false
-  const size = sizeOf(current) > replicas ? replicas : newSetSize(draft)
-  return size !== sizeOf(current) && scale(draft, current, size)
+  if (replicaSetSize(current) === replicas) return false
+  const size = replicaSetSize(current) > replicas ? replicas : newSetSize(draft)
+  return size !== replicaSetSize(current) && scaleReplicaSet(draft, current, size)
 }
 
 /** Scales old ReplicaSets down within maxUnavailable, starting with unavailable pods. */
-export function scaleOldSets(draft: Draft): boolean {
-  if (sum(draft.old, sizeOf) === 0) return false
+export function scaleOldSets(draft: RolloutDraft): boolean {
+  if (sum(draft.old, replicaSetSize) === 0) return false
   const { deployment, current } = draft
   const minAvailable = desiredReplicas(deployment) - fenceposts(deployment).maxUnavailable
-  const unavailableNew = sizeOf(current) - remainingAvailable(current)
-  const spare = sum(allSets(draft), sizeOf) - minAvailable - unavailableNew
+  const unavailableNew = replicaSetSize(current) - remainingAvailable(current)
+  const spare = sum(allSets(draft), replicaSetSize) - minAvailable - unavailableNew
   if (spare <= 0) return false
   const cleaned = cleanUnhealthy(draft, spare)
   return shrinkAvailable(draft, minAvailable) + cleaned > 0
@@ -55,48 +55,48 @@ export function scaleOldSets(draft: Draft): boolean {
 
 /** After a ReplicaSet is scaled down, its status still counts the pods that it is about to delete. */
 function remainingAvailable(set: ReplicaSet | undefined): number {
-  return Math.min(availableOf(set), sizeOf(set))
+  return Math.min(availableOf(set), replicaSetSize(set))
 }
 
 /** Removes up to `countMax` pods that are not available from old sets, oldest first. */
-function cleanUnhealthy(draft: Draft, countMax: number): number {
+function cleanUnhealthy(draft: RolloutDraft, countMax: number): number {
   let count = 0
   for (const set of [...draft.old]) {
     if (count >= countMax) break
-    const unhealthy = sizeOf(set) - availableOf(set)
-    if (sizeOf(set) === 0 || unhealthy <= 0) continue
+    const unhealthy = replicaSetSize(set) - availableOf(set)
+    if (replicaSetSize(set) === 0 || unhealthy <= 0) continue
     const removed = Math.min(countMax - count, unhealthy)
-    scale(draft, set, sizeOf(set) - removed)
+    scaleReplicaSet(draft, set, replicaSetSize(set) - removed)
     count += removed
   }
   return count
 }
 
 /** Removes available old pods while more than `minAvailable` remain in total. */
-function shrinkAvailable(draft: Draft, minAvailable: number): number {
+function shrinkAvailable(draft: RolloutDraft, minAvailable: number): number {
   const available = sum(allSets(draft), remainingAvailable)
   let count = 0
   for (const set of [...draft.old]) {
     if (available - count <= minAvailable) break
-    if (sizeOf(set) === 0) continue
-    const removed = Math.min(sizeOf(set), available - minAvailable - count)
-    scale(draft, set, sizeOf(set) - removed)
+    if (replicaSetSize(set) === 0) continue
+    const removed = Math.min(replicaSetSize(set), available - minAvailable - count)
+    scaleReplicaSet(draft, set, replicaSetSize(set) - removed)
     count += removed
   }
   return count
 }
 
 /** The first phase of Recreate. Returns true if any old ReplicaSet was scaled down. */
-export function scaleOldSetsToZero(draft: Draft): boolean {
+export function scaleOldSetsToZero(draft: RolloutDraft): boolean {
   let isScaled = false
   for (const set of [...draft.old]) {
-    if (sizeOf(set) > 0) isScaled = scale(draft, set, 0) || isScaled
+    if (replicaSetSize(set) > 0) isScaled = scaleReplicaSet(draft, set, 0) || isScaled
   }
   return isScaled
 }
 
 /** Recreate waits while this is true. */
-export function areOldPodsRunning({ current, observed }: Draft): boolean {
+export function areOldPodsRunning({ current, observed }: RolloutDraft): boolean {
   return observed.replicaSets.some(
     ({ metadata: { uid } }) => uid !== current?.metadata.uid && observed.hasRunningPods(uid),
   )

@@ -10,33 +10,33 @@ import {
   annotatedNumber,
   availableOf,
   byAge,
-  type Draft,
+  type RolloutDraft,
   desiredReplicas,
   desiredReplicasAnnotation,
   fenceposts,
   isRollingUpdate,
   maxReplicasAnnotation,
-  scale,
-  sizeOf,
+  scaleReplicaSet,
+  replicaSetSize,
   sum,
 } from './draft.ts'
 import { isScalingEvent } from './revision.ts'
 
 /** False for Recreate with several active ReplicaSets, where the rollout must finish first. */
-export function canScale(draft: Draft): boolean {
+export function canScale(draft: RolloutDraft): boolean {
   return isRollingUpdate(draft.deployment) || activeOrLatest(draft) !== undefined || isSaturated(draft)
 }
 
 /** Resizes the active sets to `spec.replicas`. */
-export function scaleToReplicas(draft: Draft): void {
+export function scaleToReplicas(draft: RolloutDraft): void {
   const replicas = desiredReplicas(draft.deployment)
   const only = activeOrLatest(draft)
   if (only) {
-    if (sizeOf(only) !== replicas || isScalingEvent(draft)) scale(draft, only, replicas)
+    if (replicaSetSize(only) !== replicas || isScalingEvent(draft)) scaleReplicaSet(draft, only, replicas)
     return
   }
   if (isSaturated(draft)) {
-    for (const set of draft.old) if (sizeOf(set) > 0) scale(draft, set, 0)
+    for (const set of draft.old) if (replicaSetSize(set) > 0) scaleReplicaSet(draft, set, 0)
     return
   }
   if (isRollingUpdate(draft.deployment)) scaleInProportion(draft)
@@ -45,32 +45,34 @@ export function scaleToReplicas(draft: Draft): void {
 /**
  * The only active ReplicaSet. If none is active, the new or else the newest one. Undefined if several are.
  */
-function activeOrLatest(draft: Draft): ReplicaSet | undefined {
-  const active = allSets(draft).filter((set) => sizeOf(set) > 0)
+function activeOrLatest(draft: RolloutDraft): ReplicaSet | undefined {
+  const active = allSets(draft).filter((set) => replicaSetSize(set) > 0)
   if (active.length > 1) return undefined
   return active[0] ?? draft.current ?? draft.old.at(-1)
 }
 
 /** Whether the new ReplicaSet has all desired replicas available. */
-function isSaturated({ current, deployment }: Draft): boolean {
+function isSaturated({ current, deployment }: RolloutDraft): boolean {
   if (!current) return false
   const replicas = desiredReplicas(deployment)
   const desired = annotatedNumber(current, desiredReplicasAnnotation)
-  return sizeOf(current) === replicas && desired === replicas && availableOf(current) === replicas
+  return replicaSetSize(current) === replicas && desired === replicas && availableOf(current) === replicas
 }
 
-function scaleInProportion(draft: Draft): void {
+function scaleInProportion(draft: RolloutDraft): void {
   const { deployment } = draft
   const replicas = desiredReplicas(deployment)
-  const active = allSets(draft).filter((set) => sizeOf(set) > 0)
+  const active = allSets(draft).filter((set) => replicaSetSize(set) > 0)
   const sizeMax = replicas > 0 ? replicas + fenceposts(deployment).maxSurge : 0
-  const toAdd = sizeMax - sum(active, sizeOf)
-  const sorted = [...active].sort((a, b) => sizeOf(b) - sizeOf(a) || (toAdd > 0 ? byAge(b, a) : byAge(a, b)))
+  const toAdd = sizeMax - sum(active, replicaSetSize)
+  const sorted = [...active].sort(
+    (a, b) => replicaSetSize(b) - replicaSetSize(a) || (toAdd > 0 ? byAge(b, a) : byAge(a, b)),
+  )
   let added = 0
   const sizes = sorted.map((set) => {
     const share = toAdd === 0 ? 0 : proportion(set, deployment, { toAdd, added })
     added += share
-    return sizeOf(set) + share
+    return replicaSetSize(set) + share
   })
   const steps = sorted.map((set, index) => {
     const rest = index === 0 && toAdd !== 0 ? toAdd - added : 0
@@ -78,10 +80,10 @@ function scaleInProportion(draft: Draft): void {
   })
   // Rounding, or the annotations of an adopted set, can give shares of both signs. Unlike in Kubernetes,
   // a set grows only after the others have made room, so that no write exceeds maxSurge.
-  const growing = steps.filter(({ set, size }) => size > sizeOf(set))
+  const growing = steps.filter(({ set, size }) => size > replicaSetSize(set))
   const hasRoom = steps.reduce((total, { size }) => total + size, 0) <= sizeMax
-  for (const step of steps) if (!growing.includes(step)) scale(draft, step.set, step.size)
-  for (const { set, size } of growing) scale(draft, set, hasRoom ? size : sizeOf(set))
+  for (const step of steps) if (!growing.includes(step)) scaleReplicaSet(draft, step.set, step.size)
+  for (const { set, size } of growing) scaleReplicaSet(draft, set, hasRoom ? size : replicaSetSize(set))
 }
 
 /** This ReplicaSet's share of `toAdd`, which may be negative, limited to what remains. */
@@ -90,7 +92,7 @@ function proportion(
   deployment: Deployment,
   { toAdd, added }: { readonly toAdd: number; readonly added: number },
 ): number {
-  if (sizeOf(set) === 0 || toAdd === added) return 0
+  if (replicaSetSize(set) === 0 || toAdd === added) return 0
   const left = toAdd - added
   const share = fraction(set, deployment)
   return toAdd > 0 ? Math.min(share, left) : Math.max(share, left)
@@ -99,9 +101,9 @@ function proportion(
 /** The change that keeps this set's share of the whole. */
 function fraction(set: ReplicaSet, deployment: Deployment): number {
   const replicas = desiredReplicas(deployment)
-  if (replicas === 0) return -sizeOf(set)
+  if (replicas === 0) return -replicaSetSize(set)
   const maxNow = replicas + fenceposts(deployment).maxSurge
   const maxBefore = annotatedNumber(set, maxReplicasAnnotation) || deployment.status.replicas || 0
   if (maxBefore === 0) return 0
-  return Math.round((sizeOf(set) * maxNow) / maxBefore) - sizeOf(set)
+  return Math.round((replicaSetSize(set) * maxNow) / maxBefore) - replicaSetSize(set)
 }

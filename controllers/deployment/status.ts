@@ -4,10 +4,18 @@
  * Source: Kubernetes pkg/controller/deployment/progress.go, sync.go (calculateStatus).
  */
 import { findCondition, removeCondition } from '../../lib/api/meta/conditions.ts'
-import { formatTime, parseTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime, parseApiTime } from '../../lib/api/meta/time.ts'
 import type { Deployment } from '../../lib/api/persisted.ts'
 import type { DeploymentCondition, DeploymentStatus } from '../../lib/api/types.ts'
-import { allSets, availableOf, type Draft, desiredReplicas, fenceposts, sizeOf, sum } from './draft.ts'
+import {
+  allSets,
+  availableOf,
+  type RolloutDraft,
+  desiredReplicas,
+  fenceposts,
+  replicaSetSize,
+  sum,
+} from './draft.ts'
 
 const noDeadline = 2147483647
 const newSetAvailable = 'NewReplicaSetAvailable'
@@ -33,7 +41,7 @@ export function withCondition(status: DeploymentStatus, next: NextCondition): De
   const { type, reason, message, nowMs } = next
   const known = findCondition(status.conditions, type)
   if (known?.status === next.status && known.reason === reason && !next.force) return status
-  const now = formatTime(nowMs)
+  const now = formatApiTime(nowMs)
   const lastTransitionTime = known?.status === next.status ? (known.lastTransitionTime ?? now) : now
   const condition: DeploymentCondition = {
     type,
@@ -47,7 +55,7 @@ export function withCondition(status: DeploymentStatus, next: NextCondition): De
 }
 
 /** Records a pause or resume. The progress deadline does not apply while paused. */
-export function setPausedCondition(draft: Draft): void {
+export function setPausedCondition(draft: RolloutDraft): void {
   const { deployment } = draft
   if (!hasProgressDeadline(deployment)) return
   const known = findCondition(draft.status.conditions, 'Progressing')
@@ -65,7 +73,7 @@ export function setPausedCondition(draft: Draft): void {
 }
 
 /** Computes counts and availability from the observed ReplicaSets, whose status lags their spec. */
-export function countedStatus(draft: Draft): DeploymentStatus {
+export function countedStatus(draft: RolloutDraft): DeploymentStatus {
   const { deployment, current } = draft
   const sets = allSets(draft)
   const available = sum(sets, availableOf)
@@ -78,7 +86,7 @@ export function countedStatus(draft: Draft): DeploymentStatus {
     updatedReplicas: current?.status?.replicas ?? 0,
     readyReplicas: sum(sets, (set) => set.status?.readyReplicas ?? 0),
     availableReplicas: available,
-    unavailableReplicas: Math.max(sum(sets, sizeOf) - available, 0),
+    unavailableReplicas: Math.max(sum(sets, replicaSetSize) - available, 0),
     terminatingReplicas: sets.some(({ status }) => status?.terminatingReplicas !== undefined)
       ? sum(sets, (set) => set.status?.terminatingReplicas ?? 0)
       : undefined,
@@ -96,7 +104,7 @@ export function countedStatus(draft: Draft): DeploymentStatus {
 }
 
 /** The status of a Deployment that is rolling out, with progress and failures. */
-export function rolloutStatus(draft: Draft): DeploymentStatus {
+export function rolloutStatus(draft: RolloutDraft): DeploymentStatus {
   const status = withProgress(draft, countedStatus(draft))
   const failed = [...(draft.current ? [draft.current] : []), ...draft.old]
     .flatMap((set) => set.status?.conditions ?? [])
@@ -114,7 +122,7 @@ export function rolloutStatus(draft: Draft): DeploymentStatus {
   })
 }
 
-function withProgress(draft: Draft, status: DeploymentStatus): DeploymentStatus {
+function withProgress(draft: RolloutDraft, status: DeploymentStatus): DeploymentStatus {
   const { deployment, observed } = draft
   if (!hasProgressDeadline(deployment)) {
     const conditions = removeCondition(status.conditions, 'Progressing')
@@ -140,7 +148,7 @@ function withProgress(draft: Draft, status: DeploymentStatus): DeploymentStatus 
   return status
 }
 
-function subject({ current, deployment }: Draft): string {
+function subject({ current, deployment }: RolloutDraft): string {
   return current ? `ReplicaSet "${current.metadata.name}"` : `Deployment "${deployment.metadata.name}"`
 }
 
@@ -173,13 +181,13 @@ function isTimedOut(deployment: Deployment, status: DeploymentStatus, nowMs: num
 }
 
 function deadlineOf(deployment: Deployment, condition: DeploymentCondition): number | undefined {
-  const sinceMs = parseTime(condition.lastUpdateTime)
+  const sinceMs = parseApiTime(condition.lastUpdateTime)
   const seconds = deployment.spec.progressDeadlineSeconds
   return sinceMs === undefined ? undefined : sinceMs + seconds * 1000
 }
 
 /** When to check the progress deadline; undefined if it does not apply. */
-export function progressCheckAfterMs(draft: Draft, status: DeploymentStatus): number | undefined {
+export function progressCheckAfterMs(draft: RolloutDraft, status: DeploymentStatus): number | undefined {
   const { deployment, observed } = draft
   const condition = findCondition(status.conditions, 'Progressing')
   if (!hasProgressDeadline(deployment) || !condition) return undefined

@@ -9,18 +9,18 @@ import { hashOf } from '../../lib/api/meta/hash.ts'
 import { controllerOf, ownerReferenceFor } from '../../lib/api/meta/owner.ts'
 import type { Pod, ResourceClaim } from '../../lib/api/persisted.ts'
 import { claimFinalizer, podClaimAnnotation } from '../../lib/api/resource/names.ts'
-import { claimNameOf } from '../../lib/api/resource/pod-claims.ts'
+import { resourceClaimNameOf } from '../../lib/api/resource/pod-claims.ts'
 import { resourceClaimTemplates } from '../../lib/api/resource/resource-claim-template.ts'
 import { resourceClaims } from '../../lib/api/resource/resource-claim.ts'
 import type { PodResourceClaim } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
-import { createOnce, ignoreNotFound } from '../framework/errors.ts'
+import type { ControllerDefinition, ReconcileContext } from '../framework/controller.ts'
+import { ensureCreated, ignoreNotFound } from '../framework/errors.ts'
 
 const optional = { isOptional: true }
 const nameStemMax = 56
 
-export const resourceClaimController: Controller = {
+export const resourceClaimController: ControllerDefinition = {
   name: 'resourceclaim-controller',
   gate: 'DynamicResourceAllocation',
   start: (setup) => {
@@ -43,9 +43,9 @@ function isDone(pod: Pod): boolean {
   return isPodTerminal(pod) || (pod.metadata.deletionTimestamp !== undefined && !isPodScheduled(pod))
 }
 
-async function reconcilePod(context: ControllerContext, pod: Pod): Promise<void> {
+async function reconcilePod(context: ReconcileContext, pod: Pod): Promise<void> {
   for (const entry of pod.spec.resourceClaims ?? []) {
-    const name = claimNameOf(pod, entry)
+    const name = resourceClaimNameOf(pod, entry)
     const claim = name ? context.read(resourceClaims, optional).get(pod.metadata.namespace, name) : undefined
     if (claim) await reserveIfBound(context, pod, claim)
     // A claim that was deleted before the pod started is made again.
@@ -60,7 +60,7 @@ async function reconcilePod(context: ControllerContext, pod: Pod): Promise<void>
 }
 
 /** The name follows from the pod's uid, so that a repeated create cannot make a second claim. */
-async function createClaim(context: ControllerContext, pod: Pod, entry: PodResourceClaim): Promise<void> {
+async function createClaim(context: ReconcileContext, pod: Pod, entry: PodResourceClaim): Promise<void> {
   const { namespace, uid } = pod.metadata
   const template = context
     .read(resourceClaimTemplates, optional)
@@ -71,7 +71,7 @@ async function createClaim(context: ControllerContext, pod: Pod, entry: PodResou
       throw new Error(`resource claim template "${entry.resourceClaimTemplateName}" not found`)
     })
   const stem = `${pod.metadata.name}-${entry.name}`.slice(0, nameStemMax).replace(/[.-]+$/, '')
-  const name = claimNameOf(pod, entry) ?? `${stem}-${hashOf([uid, entry.name]).slice(0, 6)}`
+  const name = resourceClaimNameOf(pod, entry) ?? `${stem}-${hashOf([uid, entry.name]).slice(0, 6)}`
   const { labels, annotations } = template.spec.metadata ?? {}
   const metadata = {
     namespace,
@@ -87,8 +87,8 @@ async function createClaim(context: ControllerContext, pod: Pod, entry: PodResou
     metadata,
     spec: template.spec.spec,
   }
-  await createOnce(context.create(resourceClaims, claim))
-  if (claimNameOf(pod, entry) === name) return
+  await ensureCreated(context.create(resourceClaims, claim))
+  if (resourceClaimNameOf(pod, entry) === name) return
   const status = { resourceClaimStatuses: [{ name: entry.name, resourceClaimName: name }] }
   await ignoreNotFound(
     context.patch(podResource, pod, { status }, { type: 'strategic', subresource: 'status' }),
@@ -96,7 +96,7 @@ async function createClaim(context: ControllerContext, pod: Pod, entry: PodResou
 }
 
 /** A pod that was created with a node name has bypassed the scheduler, which reserves claims otherwise. */
-async function reserveIfBound(context: ControllerContext, pod: Pod, claim: ResourceClaim): Promise<void> {
+async function reserveIfBound(context: ReconcileContext, pod: Pod, claim: ResourceClaim): Promise<void> {
   const { name, uid } = pod.metadata
   const { allocation, reservedFor = [] } = claim.status
   if (
@@ -110,7 +110,7 @@ async function reserveIfBound(context: ControllerContext, pod: Pod, claim: Resou
   await context.updateStatus(resourceClaims, { ...claim, status })
 }
 
-async function reconcileClaim(context: ControllerContext, claim: ResourceClaim): Promise<void> {
+async function reconcileClaim(context: ReconcileContext, claim: ResourceClaim): Promise<void> {
   const podOf = ({ name, uid }: { readonly name: string; readonly uid: string }): Pod | undefined => {
     const pod = context.read(podResource).get(claim.metadata.namespace, name)
     return pod?.metadata.uid === uid ? pod : undefined

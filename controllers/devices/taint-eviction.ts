@@ -2,12 +2,12 @@
 import { isPodScheduled, isPodTerminal, isPodTerminating } from '../../lib/api/core/pod-conditions.ts'
 import { pods as podResource } from '../../lib/api/core/pod.ts'
 import type { Pod, ResourceClaim, ResourceSlice } from '../../lib/api/persisted.ts'
-import { claimNamesOf } from '../../lib/api/resource/pod-claims.ts'
+import { resourceClaimNamesOf } from '../../lib/api/resource/pod-claims.ts'
 import { resourceClaims } from '../../lib/api/resource/resource-claim.ts'
 import { resourceSlices } from '../../lib/api/resource/resource-slice.ts'
 import type { DeviceRequestAllocationResult, DeviceTaint } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext, ReconcileResult } from '../framework/controller.ts'
 import type { CacheView } from '../framework/reads.ts'
 import { evictionMs, evictPod } from '../taint-eviction.ts'
 
@@ -15,7 +15,7 @@ const component = 'device-taint-eviction-controller'
 const optional = { isOptional: true }
 const poolIndex = 'pool'
 
-export const deviceTaintEvictionController: Controller = {
+export const deviceTaintEvictionController: ControllerDefinition = {
   name: component,
   gate: 'DRADeviceTaints',
   start: (setup) => {
@@ -35,10 +35,10 @@ export const deviceTaintEvictionController: Controller = {
   },
 }
 
-async function reconcile(context: ControllerContext, pod: Pod): Promise<ReconcileResult | void> {
+async function reconcile(context: ReconcileContext, pod: Pod): Promise<ReconcileResult | void> {
   const nowMs = context.nowMs()
   const slices = context.read(resourceSlices, optional)
-  const times = claimNamesOf(pod)
+  const times = resourceClaimNamesOf(pod)
     .map((name) => context.read(resourceClaims, optional).get(pod.metadata.namespace, name))
     .filter(isDefined)
     .filter(({ status }) => status.reservedFor?.some(({ uid }) => uid === pod.metadata.uid))

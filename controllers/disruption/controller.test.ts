@@ -5,7 +5,7 @@ import { findCondition } from '../../lib/api/meta/conditions.ts'
 import { podDisruptionBudgets } from '../../lib/api/policy/pod-disruption-budget.ts'
 import type { Pod } from '../../lib/api/types.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-import { deploymentOf, podOf } from '../testing/objects.ts'
+import { deploymentOf, testPod } from '../testing/objects.ts'
 
 const controllers = ['disruption-controller']
 
@@ -20,7 +20,7 @@ t.test("a PDB uses a custom resource's scale, and notices when a pod stops match
     { apiVersion: 'x.test/v1', kind: 'Herd', name: 'h', uid: 'uid-h', controller: true },
   ]
   const member = (name: string, app: string): Pod => {
-    const pod = podOf({ name, nodeName: 'n1' })
+    const pod = testPod({ name, nodeName: 'n1' })
     return { ...pod, metadata: { ...pod.metadata, labels: { app }, ownerReferences } }
   }
   for (const name of ['a', 'b']) world.api.set(pods, member(name, 'herd'))
@@ -43,7 +43,7 @@ t.test('a PDB allows no disruption once the owner of its pods is deleted', async
   const ownerReferences = [
     { apiVersion: 'apps/v1', kind: 'Deployment', name: 'web', uid: 'uid-web', controller: true },
   ]
-  const pod = podOf({ name: 'a', nodeName: 'n1' })
+  const pod = testPod({ name: 'a', nodeName: 'n1' })
   world.api.set(deployments, deploymentOf('web', { replicas: 1 }))
   world.api.set(pods, { ...pod, metadata: { ...pod.metadata, ownerReferences } })
   world.api.set(podDisruptionBudgets, {
@@ -68,7 +68,7 @@ t.test('a stale DisruptionTarget condition is reset', async (t) => {
       { type: 'DisruptionTarget', status: 'True', reason, lastTransitionTime: '2020-01-01T00:00:00Z' },
     ]
     world.api.set(pods, {
-      ...podOf({ name: reason.toLowerCase(), nodeName: 'n1' }),
+      ...testPod({ name: reason.toLowerCase(), nodeName: 'n1' }),
       status: { phase: 'Running', conditions },
     })
   }

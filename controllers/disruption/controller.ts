@@ -7,7 +7,7 @@ import { podDisruptionBudgets } from '../../lib/api/policy/pod-disruption-budget
 import type { Pod, PodDisruptionBudget } from '../../lib/api/persisted.ts'
 import { keyOf } from '../../lib/client/index.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext, ReconcileResult } from '../framework/controller.ts'
 import { ownerScale, watchWorkloads } from './owner-scale.ts'
 import { needsScale, type OwnerScale, planBudget } from './plan.ts'
 import { resetStaleTargets } from './stale-targets.ts'
@@ -15,7 +15,7 @@ import { resetStaleTargets } from './stale-targets.ts'
 /** No event signals that an owner's scale has become readable, so it is polled. */
 const unknownScaleRetryMs = 10_000
 
-export const disruptionController: Controller = {
+export const disruptionController: ControllerDefinition = {
   name: 'disruption-controller',
   start: (setup) => {
     watchWorkloads(setup)
@@ -25,7 +25,7 @@ export const disruptionController: Controller = {
 }
 
 async function reconcile(
-  context: ControllerContext,
+  context: ReconcileContext,
   budget: PodDisruptionBudget,
 ): Promise<ReconcileResult | void> {
   const { namespace } = budget.metadata
@@ -56,7 +56,7 @@ async function reconcile(
 
 /** The scale of each of the pods' controllers, by uid. Not needed for an integer `minAvailable`. */
 async function scalesFor(
-  context: ControllerContext,
+  context: ReconcileContext,
   budget: PodDisruptionBudget,
   pods: readonly Pod[],
 ): Promise<ReadonlyMap<string, OwnerScale | undefined>> {

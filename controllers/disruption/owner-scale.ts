@@ -11,7 +11,7 @@ import { controllerOf, parseApiVersion } from '../../lib/api/meta/owner.ts'
 import type { OwnerReference } from '../../lib/api/types.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { ControllerContext, ControllerSetup } from '../framework/controller.ts'
+import type { ReconcileContext, ControllerSetup } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { findResource } from '../framework/resource-lookup.ts'
 import type { OwnerScale } from './plan.ts'
@@ -31,7 +31,7 @@ export function watchWorkloads(setup: ControllerSetup): void {
 
 /** A ReplicaSet of a Deployment counts as the Deployment. Undefined: the owner is gone or has no scale. */
 export async function ownerScale(
-  context: ControllerContext,
+  context: ReconcileContext,
   owner: OwnerReference,
   namespace: string | undefined,
 ): Promise<OwnerScale | undefined> {
@@ -49,7 +49,7 @@ export async function ownerScale(
 
 /** An unreadable scale is treated as missing, so that the PDB allows no disruptions. */
 async function servedScale(
-  { client, signal, platform }: ControllerContext,
+  { client, signal, platform }: ReconcileContext,
   owner: OwnerReference,
   namespace: string | undefined,
 ): Promise<OwnerScale | undefined> {

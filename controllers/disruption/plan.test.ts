@@ -4,7 +4,7 @@ import type { PodDisruptionBudget, ReplicaSet, Unsaved } from '../../lib/api/per
 import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { PodDisruptionBudgetSpec } from '../../lib/api/types.ts'
 import { planBudget } from './plan.ts'
-import { epochMs, podOf } from '../testing/objects.ts'
+import { epochMs, testPod } from '../testing/objects.ts'
 
 const owner: ReplicaSet = persisted<Unsaved<ReplicaSet>>({
   apiVersion: 'apps/v1',
@@ -12,7 +12,7 @@ const owner: ReplicaSet = persisted<Unsaved<ReplicaSet>>({
   metadata: persistedMeta({ name: 'web', namespace: 'default', uid: 'uid-set' }),
 })
 const pods = ['a', 'b', 'c', 'd'].map((name) =>
-  podOf({ name, owner: { object: owner, resource: replicaSets } }),
+  testPod({ name, owner: { object: owner, resource: replicaSets } }),
 )
 const scaleOf = () => ({ uid: 'uid-set', replicas: 4 })
 

@@ -7,7 +7,7 @@ import { isPodReady, isPodTerminating } from '../../lib/api/core/pod-conditions.
 import { setCondition } from '../../lib/api/meta/conditions.ts'
 import { resolveIntOrPercent } from '../../lib/api/meta/int-or-string.ts'
 import { controllerOf } from '../../lib/api/meta/owner.ts'
-import { formatTime, parseTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime, parseApiTime } from '../../lib/api/meta/time.ts'
 import type { Pod, PodDisruptionBudget } from '../../lib/api/persisted.ts'
 import type { Condition, PodDisruptionBudgetStatus } from '../../lib/api/types.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
@@ -63,7 +63,7 @@ export function planBudget(observed: ObservedBudget): BudgetPlan {
     conditions: setCondition(
       budget.status.conditions,
       allowedCondition(budget, disruptionsAllowed),
-      formatTime(nowMs),
+      formatApiTime(nowMs),
     ),
   }
   const requeueAfterMs = disrupted.untilMs === undefined ? undefined : disrupted.untilMs - nowMs + 1
@@ -103,7 +103,7 @@ function planUnknown({ budget, pods, scaleOf, nowMs }: ObservedBudget): BudgetPl
     status: {
       ...budget.status,
       disruptionsAllowed: 0,
-      conditions: setCondition(conditions, failed, formatTime(nowMs)),
+      conditions: setCondition(conditions, failed, formatApiTime(nowMs)),
     },
     notDeleted: [],
     warning: {
@@ -140,7 +140,7 @@ function stillDisrupted({ budget, pods, nowMs }: ObservedBudget) {
     const { name } = pod.metadata
     const at = disrupted[name]
     if (at === undefined || isPodTerminating(pod)) continue
-    const endMs = (parseTime(at) ?? 0) + disruptedTimeoutMs
+    const endMs = (parseApiTime(at) ?? 0) + disruptedTimeoutMs
     // An entry far in the future has expired too, because it shows that the clock has been set back.
     if (endMs < nowMs || endMs - nowMs > 2 * disruptedTimeoutMs) {
       overdue.push(name)

@@ -6,9 +6,9 @@
 import { isPodTerminal, isPodTerminating } from '../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../lib/api/core/pod.ts'
 import { findCondition } from '../../lib/api/meta/conditions.ts'
-import { parseTime } from '../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../lib/api/meta/time.ts'
 import type { Pod } from '../../lib/api/persisted.ts'
-import type { ControllerContext, ControllerSetup, ReconcileResult } from '../framework/controller.ts'
+import type { ReconcileContext, ControllerSetup, ReconcileResult } from '../framework/controller.ts'
 import { withDisruptionTarget } from '../framework/disruption-target.ts'
 import { disruptedTimeoutMs } from './plan.ts'
 
@@ -23,10 +23,10 @@ function staleAtMs(pod: Pod): number | undefined {
   const target = findCondition(pod.status.conditions, 'DisruptionTarget')
   if (target?.status !== 'True' || target.reason === 'TerminationByKubelet') return undefined
   if (isPodTerminating(pod) || isPodTerminal(pod)) return undefined
-  return (parseTime(target.lastTransitionTime) ?? 0) + disruptedTimeoutMs
+  return (parseApiTime(target.lastTransitionTime) ?? 0) + disruptedTimeoutMs
 }
 
-async function reconcile(context: ControllerContext, pod: Pod): Promise<ReconcileResult | void> {
+async function reconcile(context: ReconcileContext, pod: Pod): Promise<ReconcileResult | void> {
   const leftMs = (staleAtMs(pod) ?? Infinity) - context.nowMs()
   if (leftMs > 0) return { requeueAfterMs: leftMs }
   const conditions = withDisruptionTarget(context, pod, { status: 'False' })

@@ -17,7 +17,7 @@ export interface BackendPort {
   readonly appProtocol?: string | undefined
 }
 
-export interface Backend {
+export interface PodBackend {
   readonly pod: Pod
   readonly address: string
   /** May get new connections. */
@@ -31,12 +31,12 @@ export interface Backend {
 /** Backends that share one list of ports, sorted by address. */
 export interface BackendGroup {
   readonly ports: readonly BackendPort[]
-  readonly backends: readonly Backend[]
+  readonly backends: readonly PodBackend[]
 }
 
 export type AddressType = 'IPv4' | 'IPv6'
 
-export function isHeadless(service: Service): boolean {
+export function isHeadlessService(service: Service): boolean {
   return service.spec.clusterIP === 'None'
 }
 
@@ -53,7 +53,7 @@ export function backendGroups(
   pods: readonly Pod[],
   type: AddressType,
 ): readonly BackendGroup[] {
-  const groups = new Map<string, { ports: readonly BackendPort[]; backends: Backend[] }>()
+  const groups = new Map<string, { ports: readonly BackendPort[]; backends: PodBackend[] }>()
   for (const pod of pods) {
     const backend = backendOf(service, pod, type)
     if (!backend) continue
@@ -68,12 +68,12 @@ export function backendGroups(
     .map(([, { ports, backends }]) => ({ ports, backends: backends.sort(compareBackends) }))
 }
 
-function compareBackends(a: Backend, b: Backend): number {
+function compareBackends(a: PodBackend, b: PodBackend): number {
   return compareTexts(a.address, b.address) || compareTexts(a.pod.metadata.uid, b.pod.metadata.uid)
 }
 
 /** Undefined for a terminal pod, or one without an address of this family. */
-function backendOf(service: Service, pod: Pod, type: AddressType): Backend | undefined {
+function backendOf(service: Service, pod: Pod, type: AddressType): PodBackend | undefined {
   if (isPodTerminal(pod)) return undefined
   const ips = pod.status.podIPs?.map(({ ip }) => ip) ?? (pod.status.podIP ? [pod.status.podIP] : [])
   const address = ips.find((ip) => ip.includes(':') === (type === 'IPv6'))

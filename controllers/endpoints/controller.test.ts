@@ -3,7 +3,7 @@ import { pods } from '../../lib/api/core/pod.ts'
 import { services } from '../../lib/api/core/service.ts'
 import { endpointSlices } from '../../lib/api/discovery/endpoint-slice.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-import { podOf } from '../testing/objects.ts'
+import { testPod } from '../testing/objects.ts'
 
 const service = {
   apiVersion: 'v1',
@@ -16,7 +16,7 @@ t.test("a new Service takes over its predecessor's slice only with current cache
   const world = await ClusterWorld.start(1n, { controllers: ['endpointslice-controller'] })
   const { api } = world
   const slice = () => api.all(endpointSlices)[0]
-  api.set(pods, podOf({ name: 'p', ip: '10.1.0.1', nodeName: 'n1', labels: { app: 'web' } }))
+  api.set(pods, testPod({ name: 'p', ip: '10.1.0.1', nodeName: 'n1', labels: { app: 'web' } }))
   api.set(services, service)
   await world.until(() => slice()?.endpoints.length === 1, 'the endpoint')
   const ownerOf = () => slice()?.metadata.ownerReferences?.[0]?.uid

@@ -11,19 +11,19 @@ import { serviceNameLabel } from '../../lib/api/meta/labels.ts'
 import type { EndpointSlice, Node, Pod, Service } from '../../lib/api/persisted.ts'
 import { keyOf, objectKey, splitKey } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
-import { refusalOf, throwIfFailed } from '../framework/errors.ts'
+import type { ControllerDefinition, ReconcileContext } from '../framework/controller.ts'
+import { catchRejection, throwIfFailed } from '../framework/errors.ts'
 import { applySlicePlan } from './apply-slices.ts'
 import { isProvisionedHere, planEndpoints } from './endpoints-plan.ts'
 import { isStranded, managedBy, type ObservedService, planSlices } from './slice-plan.ts'
 import { managedByLabel, type SlicePlan } from './slices.ts'
 import { nextTriggerTime, withTriggerTime } from './trigger-times.ts'
-import { capacityOf, isTopologyAware, zoneLabel } from './zone-hints.ts'
+import { zoneCapacityOf, isTopologyAware, zoneLabel } from './zone-hints.ts'
 
 const serviceIndex = 'service-name'
 const sliceComponent = 'endpoint-slice-controller'
 
-export const endpointSliceController: Controller = {
+export const endpointSliceController: ControllerDefinition = {
   name: 'endpointslice-controller',
   start: (setup) => {
     setup.watch(podResource)
@@ -34,7 +34,7 @@ export const endpointSliceController: Controller = {
   },
 }
 
-export const endpointsController: Controller = {
+export const endpointsController: ControllerDefinition = {
   name: 'endpoints-controller',
   start: (setup) => {
     setup.watch(podResource)
@@ -56,7 +56,7 @@ function isManaged({ spec }: Service): boolean {
   return spec.type !== 'ExternalName' && Object.keys(spec.selector ?? {}).length > 0
 }
 
-function backendsOf(context: ControllerContext, { metadata, spec }: Service): readonly Pod[] {
+function backendsOf(context: ReconcileContext, { metadata, spec }: Service): readonly Pod[] {
   const wanted = Object.entries(spec.selector ?? {})
   const isSelected = (pod: Pod): boolean =>
     wanted.every(([key, value]) => pod.metadata.labels?.[key] === value)
@@ -66,7 +66,7 @@ function backendsOf(context: ControllerContext, { metadata, spec }: Service): re
 /** The only part of a Node that slices depend on. Its status reports must not reconcile all Services. */
 const zoneOf = ({ metadata }: Node): string => metadata.labels?.[zoneLabel] ?? ''
 
-async function reconcileSlices(context: ControllerContext, service: Service): Promise<void> {
+async function reconcileSlices(context: ReconcileContext, service: Service): Promise<void> {
   const key = keyOf(service)
   const zones = context.read(nodes).only(zoneOf)
   const observed: ObservedService = {
@@ -74,14 +74,14 @@ async function reconcileSlices(context: ControllerContext, service: Service): Pr
     pods: backendsOf(context, service),
     slices: context.read(endpointSlices).byIndex(serviceIndex, key),
     node: (name) => zones.get(undefined, name),
-    nodes: () => context.read(nodes).only(capacityOf).list(),
+    nodes: () => context.read(nodes).only(zoneCapacityOf).list(),
   }
   const planned = planSlices(observed)
 
   const time = nextTriggerTime(context, service, observed.pods)
   const dated = (slices: SlicePlan['create']) => slices.map((slice) => withTriggerTime(slice, time))
   const plan = { ...planned, create: dated(planned.create), update: dated(planned.update) }
-  const refusal = await refusalOf(applySlicePlan(context, plan))
+  const refusal = await catchRejection(applySlicePlan(context, plan))
   const warn = (cause: string) =>
     context
       .recorder(sliceComponent)
@@ -98,11 +98,7 @@ async function reconcileSlices(context: ControllerContext, service: Service): Pr
   if (stranded) warn(`skipping Pod ${stranded.metadata.name}: Node ${stranded.spec.nodeName} Not Found`)
 }
 
-function reportHints(
-  context: ControllerContext,
-  { service, slices }: ObservedService,
-  plan: SlicePlan,
-): void {
+function reportHints(context: ReconcileContext, { service, slices }: ObservedService, plan: SlicePlan): void {
   const hasHints = (list: SlicePlan['create']) =>
     list.some((slice) => slice.endpoints?.some(({ hints }) => hints))
   const written = [...plan.create, ...plan.update]
@@ -119,7 +115,7 @@ function reportHints(
     )
 }
 
-async function reconcileEndpoints(context: ControllerContext, key: string): Promise<void> {
+async function reconcileEndpoints(context: ReconcileContext, key: string): Promise<void> {
   const { namespace, name } = splitKey(key)
   const existing = context.read(endpoints).get(namespace, name)
   const service = context.read(services).get(namespace, name)
@@ -131,7 +127,7 @@ async function reconcileEndpoints(context: ControllerContext, key: string): Prom
   const planned = planEndpoints(service, pods, existing)
   if (!planned) return
   const wanted = withTriggerTime(planned, time)
-  const refusal = await refusalOf(context.publish(endpoints, wanted))
+  const refusal = await catchRejection(context.publish(endpoints, wanted))
   if (!refusal) return
   const [reason, action] = existing
     ? ['FailedToUpdateEndpoint', 'update endpoint']

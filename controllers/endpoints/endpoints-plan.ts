@@ -6,7 +6,13 @@ import { isPodTerminating } from '../../lib/api/core/pod-conditions.ts'
 import { canonicalJson, deepEqual } from '../../lib/api/meta/json.ts'
 import type { Pod, Service } from '../../lib/api/persisted.ts'
 import type { EndpointAddress, EndpointPort, Endpoints, EndpointSubset } from '../../lib/api/types.ts'
-import { addressTypes, type Backend, type BackendGroup, backendGroups, isHeadless } from './backends.ts'
+import {
+  addressTypes,
+  type PodBackend,
+  type BackendGroup,
+  backendGroups,
+  isHeadlessService,
+} from './backends.ts'
 import { headlessLabel } from './slice-plan.ts'
 
 export const addressesMax = 1000
@@ -31,7 +37,7 @@ export function planEndpoints(
   const labels = {
     ...service.metadata.labels,
     [endpointsManagedByLabel]: endpointsManager,
-    ...(isHeadless(service) ? { [headlessLabel]: '' } : {}),
+    ...(isHeadlessService(service) ? { [headlessLabel]: '' } : {}),
   }
   const { [overCapacityAnnotation]: _, ...kept } = existing?.metadata.annotations ?? {}
   const annotations = isTruncated ? { ...kept, [overCapacityAnnotation]: 'truncated' } : kept
@@ -93,7 +99,7 @@ function groupsOf(service: Service, pods: readonly Pod[]): readonly BackendGroup
   return [...packed.values()]
 }
 
-function addressOf({ address, pod, hostname }: Backend): EndpointAddress {
+function addressOf({ address, pod, hostname }: PodBackend): EndpointAddress {
   const { name, namespace, uid } = pod.metadata
   return {
     ip: address,

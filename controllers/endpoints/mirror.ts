@@ -5,7 +5,7 @@ import { endpointSlices } from '../../lib/api/discovery/endpoint-slice.ts'
 import { serviceNameLabel } from '../../lib/api/meta/labels.ts'
 import type { EndpointSlice } from '../../lib/api/persisted.ts'
 import { objectKey, splitKey } from '../../lib/client/index.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext } from '../framework/controller.ts'
 import { applySlicePlan } from './apply-slices.ts'
 import { mirrorManager, planMirror } from './mirror-plan.ts'
 import { managedByLabel } from './slices.ts'
@@ -19,7 +19,7 @@ function mirrored({ metadata }: EndpointSlice): readonly string[] {
   return isMirror ? [objectKey(metadata.namespace, name)] : []
 }
 
-export const endpointSliceMirroringController: Controller = {
+export const endpointSliceMirroringController: ControllerDefinition = {
   name: 'endpointslice-mirroring-controller',
   start: (setup) => {
     setup.watch(services)
@@ -29,7 +29,7 @@ export const endpointSliceMirroringController: Controller = {
   },
 }
 
-async function reconcile(context: ControllerContext, key: string): Promise<void> {
+async function reconcile(context: ReconcileContext, key: string): Promise<void> {
   const { namespace, name } = splitKey(key)
   const slices = context.read(endpointSlices).byIndex(mirrorIndex, key)
   const plan = planMirror({

@@ -3,7 +3,7 @@ import t from 'tap'
 import type { EndpointSlice, Pod, Service, Unsaved } from '../../lib/api/persisted.ts'
 import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
-import { nodeOf, podOf } from '../testing/objects.ts'
+import { testNode, testPod } from '../testing/objects.ts'
 import { planEndpoints } from './endpoints-plan.ts'
 import { planSlices } from './slice-plan.ts'
 import { endpointsPerSliceMax } from './slices.ts'
@@ -19,9 +19,9 @@ const service: Service = persisted<Unsaved<Service>>({
   },
 })
 
-function podAt(index: number, more: Partial<Parameters<typeof podOf>[0]> & { port?: number } = {}): Pod {
+function podAt(index: number, more: Partial<Parameters<typeof testPod>[0]> & { port?: number } = {}): Pod {
   const containers = [{ name: 'c', ports: [{ name: 'web', containerPort: more.port ?? 8080 }] }]
-  return podOf({
+  return testPod({
     name: `p${index}`,
     ip: `10.1.${Math.floor(index / 250)}.${index % 250}`,
     nodeName: 'n1',
@@ -34,7 +34,7 @@ function apply(
   slices: readonly EndpointSlice[],
   pods: readonly Pod[],
 ): { slices: readonly EndpointSlice[]; writes: number } {
-  const plan = planSlices({ service, pods, slices, nodes: () => [], node: (name) => nodeOf(name) })
+  const plan = planSlices({ service, pods, slices, nodes: () => [], node: (name) => testNode(name) })
   const gone = new Set(plan.delete.map(({ metadata }) => metadata.name))
   const updated = new Map(plan.update.map((slice) => [slice.metadata.name, slice]))
   const kept = slices

@@ -7,7 +7,7 @@ import { serviceNameLabel } from '../../lib/api/meta/labels.ts'
 import { ownerReferenceFor } from '../../lib/api/meta/owner.ts'
 import type { EndpointSlice, Node, Pod, Service } from '../../lib/api/persisted.ts'
 import type { Endpoint } from '../../lib/api/types.ts'
-import { addressTypes, type Backend, backendGroups, isHeadless } from './backends.ts'
+import { addressTypes, type PodBackend, backendGroups, isHeadlessService } from './backends.ts'
 import {
   type EndpointGroup,
   isTerminating,
@@ -72,13 +72,13 @@ function ownerOf(service: Service): SliceOwner {
     uid,
     metadata: {
       namespace,
-      labels: { ...inherited, ...own, ...(isHeadless(service) ? { [headlessLabel]: '' } : {}) },
+      labels: { ...inherited, ...own, ...(isHeadlessService(service) ? { [headlessLabel]: '' } : {}) },
       ownerReferences: [ownerReferenceFor(service, services)],
     },
   }
 }
 
-function endpointOf(backend: Backend, { node }: ObservedService): Endpoint {
+function endpointOf(backend: PodBackend, { node }: ObservedService): Endpoint {
   const { pod, address, ready, serving, terminating, hostname } = backend
   const { name, namespace, uid } = pod.metadata
   const nodeName = pod.spec.nodeName

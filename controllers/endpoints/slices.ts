@@ -13,7 +13,7 @@ import { apiVersionOf } from '../../lib/api/meta/owner.ts'
 import type { EndpointSlice, Unsaved } from '../../lib/api/persisted.ts'
 import type { Endpoint, ObjectMeta } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import { byName } from '../framework/adoption.ts'
+import { byNameAndUid } from '../framework/adoption.ts'
 import type { AddressType, BackendPort } from './backends.ts'
 
 export const endpointsPerSliceMax = 100
@@ -53,7 +53,7 @@ export function planFamily(
   }: { readonly groups: readonly EndpointGroup[]; readonly slices: readonly EndpointSlice[] },
 ): SlicePlan {
   const names = new Set(slices.map(({ metadata }) => metadata.name))
-  const left = new Set([...slices].sort(byName))
+  const left = new Set([...slices].sort(byNameAndUid))
   const create: Unsaved<EndpointSlice>[] = []
   const update: Unsaved<EndpointSlice>[] = []
   for (const group of groups) {

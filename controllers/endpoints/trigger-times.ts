@@ -3,7 +3,7 @@ import { podCondition } from '../../lib/api/core/pod-conditions.ts'
 import { withValueAt } from '../../lib/api/meta/json.ts'
 import type { Pod, Service } from '../../lib/api/persisted.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ReconcileContext } from '../framework/controller.ts'
 
 export const triggerTimeAnnotation = 'endpoints.kubernetes.io/last-change-trigger-time'
 
@@ -12,7 +12,7 @@ const nothingSeen = (): { times?: ReadonlyMap<string, string> } => ({})
 
 /** The earliest change since the last call. Undefined if none has a time, as when a pod was deleted. */
 export function nextTriggerTime(
-  context: Pick<ControllerContext, 'memory'>,
+  context: Pick<ReconcileContext, 'memory'>,
   service: Service,
   pods: readonly Pod[],
 ): string | undefined {

@@ -48,7 +48,7 @@ export function isTopologyAware({ metadata: { annotations } }: Service): boolean
 }
 
 /** Undefined for a node that is not expected to send traffic. */
-export function capacityOf(node: Node): Capacity | undefined {
+export function zoneCapacityOf(node: Node): Capacity | undefined {
   const { labels = {} } = node.metadata
   if (!isNodeReady(node) || controlPlaneLabels.some((label) => label in labels)) return undefined
   return { zone: labels[zoneLabel], milliCpu: toMilli(parseQuantity(node.status.allocatable?.['cpu'] ?? 0)) }
@@ -78,7 +78,7 @@ function quotasOf(
   nodes: readonly Node[],
 ): ReadonlyMap<string, number> | undefined {
   const cpu = new Map<string, number>()
-  for (const { zone, milliCpu } of nodes.map((node) => capacityOf(node)).filter(isDefined)) {
+  for (const { zone, milliCpu } of nodes.map((node) => zoneCapacityOf(node)).filter(isDefined)) {
     if (!zone || milliCpu === 0) return undefined
     cpu.set(zone, (cpu.get(zone) ?? 0) + milliCpu)
   }

@@ -3,7 +3,7 @@ import { replicaSets } from '../../lib/api/apps/replica-set.ts'
 import { labelSelectorFrom } from '../../lib/api/meta/selector.ts'
 import type { ReplicaSet, Unsaved } from '../../lib/api/persisted.ts'
 import { persisted } from '../../lib/api/testing/persisted-meta.ts'
-import { podOf } from '../testing/objects.ts'
+import { testPod } from '../testing/objects.ts'
 import { planAdoption } from './adoption.ts'
 
 const owner: ReplicaSet = persisted<Unsaved<ReplicaSet>>({
@@ -16,12 +16,12 @@ const selector = labelSelectorFrom({ matchLabels: { app: 'web' } })
 const labels = { app: 'web' }
 const ownedBy = (object: ReplicaSet) => ({ owner: { object, resource: replicaSets } })
 const candidates = [
-  podOf({ name: 'mine', labels, ...ownedBy(owner) }),
-  podOf({ name: 'strayed', labels: { app: 'db' }, ...ownedBy(owner) }),
-  podOf({ name: 'orphan', labels }),
-  podOf({ name: 'dying-orphan', labels, deleted: true }),
-  podOf({ name: 'foreign', labels, ...ownedBy(other) }),
-  podOf({ name: 'stranger', labels: { app: 'db' } }),
+  testPod({ name: 'mine', labels, ...ownedBy(owner) }),
+  testPod({ name: 'strayed', labels: { app: 'db' }, ...ownedBy(owner) }),
+  testPod({ name: 'orphan', labels }),
+  testPod({ name: 'dying-orphan', labels, deleted: true }),
+  testPod({ name: 'foreign', labels, ...ownedBy(other) }),
+  testPod({ name: 'stranger', labels: { app: 'db' } }),
 ]
 const names = (list: readonly { metadata: { name?: string | undefined } }[]) =>
   list.map(({ metadata }) => metadata.name)

@@ -14,7 +14,7 @@ import { failedValidation } from '../../lib/api/meta/status.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import type { ControllerContext, WatchedCache } from './controller.ts'
+import type { ReconcileContext, WatchedCache } from './controller.ts'
 import type { CacheView } from './reads.ts'
 
 /** Index of objects by the uid of their controller. */
@@ -94,7 +94,7 @@ export interface AdoptionOptions<O extends ApiObject, T extends ApiObject> {
  * @throws ApiError, NetworkError
  */
 export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
-  context: ControllerContext,
+  context: ReconcileContext,
   options: AdoptionOptions<O, T>,
 ): Promise<readonly Persisted<T>[] | undefined> {
   const { owner, ownerResource, resource, selector, isCandidate = () => true } = options
@@ -116,11 +116,11 @@ export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
     sometimes('controllers: an object is released')
     await setMetadata(object, { ownerReferences: otherOwners(object) })
   }
-  return hasChanged ? undefined : plan.owned.toSorted(byName)
+  return hasChanged ? undefined : plan.owned.toSorted(byNameAndUid)
 }
 
 /** Orders objects by name, then uid. */
-export function byName(a: ApiObject, b: ApiObject): number {
+export function byNameAndUid(a: ApiObject, b: ApiObject): number {
   return compareTexts(a.metadata.name, b.metadata.name) || compareTexts(a.metadata.uid, b.metadata.uid)
 }
 

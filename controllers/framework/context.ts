@@ -2,7 +2,7 @@
 import { defaultFeatures } from '../../lib/api/features.ts'
 import type { Resource } from '../../lib/api/kind.ts'
 import {
-  type ApiClient,
+  type ComponentClient,
   type ApiObject,
   createEventRecorder,
   type EventRecorder,
@@ -20,7 +20,7 @@ import { accountOf } from '../accounts.ts'
 import { AllKinds } from './all-kinds.ts'
 import { restrictedTo, sharedCaches } from './caches.ts'
 import type {
-  Controller,
+  ControllerDefinition,
   ControllerEnvironment,
   ControllerManagerConfig,
   ControllerPlatform,
@@ -36,7 +36,7 @@ const clockCheckMs = 10_000
 const retryDelayMsMax = 60_000
 
 export interface RunningContext {
-  setupOf(controller: Omit<Controller, 'start'>): ControllerSetup
+  setupOf(controller: Omit<ControllerDefinition, 'start'>): ControllerSetup
   /**
    * Starts the informers, and each controller once the term has begun and its own caches have synced.
    * Resolves when all have.
@@ -51,7 +51,7 @@ export interface RunningContext {
 }
 
 /** What one controller has asked for during its setup. */
-interface Registration extends Omit<Controller, 'start'> {
+interface Registration extends Omit<ControllerDefinition, 'start'> {
   /** Every cache that the controller may read. */
   readonly declared: Set<Syncing>
   /** The caches that it waits for. */
@@ -136,7 +136,7 @@ export function createContext(
 function sharedRecorders(
   platform: ControllerPlatform,
   term: NextTerm,
-): (component: string, client: ApiClient) => EventRecorder {
+): (component: string, client: ComponentClient) => EventRecorder {
   const recorders = new Map<string, EventRecorder>()
   return (component, client) => {
     const recorder =
@@ -152,7 +152,7 @@ function waitsOf({ waits, allKinds }: Registration): readonly string[] {
   return [...reasons, ...(allKinds?.waits() ?? [])]
 }
 
-function newRegistration(controller: Omit<Controller, 'start'>): Registration {
+function newRegistration(controller: Omit<ControllerDefinition, 'start'>): Registration {
   const caches = { declared: new Set<Syncing>(), required: new Set<Syncing>(), wanted: new Set<Syncing>() }
   return { ...controller, ...caches, starters: [], queues: [], waits: new Map(), isRunning: false }
 }

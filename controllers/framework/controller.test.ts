@@ -10,11 +10,11 @@ import { serviceAccounts } from '../../lib/api/core/service-account.ts'
 import type { Kind } from '../../lib/api/kind.ts'
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-import { deploymentOf, podOf, statefulSetOf } from '../testing/objects.ts'
+import { deploymentOf, testPod, statefulSetOf } from '../testing/objects.ts'
 import { claimOf } from '../volumes/objects.fixture.ts'
 
 const volumeClaimTemplate = { spec: { ...claimOf('tmp').spec } }
-const scratchPod = podOf({
+const scratchPod = testPod({
   name: 'web',
   spec: { volumes: [{ name: 'tmp', ephemeral: { volumeClaimTemplate } }] },
 })
@@ -56,7 +56,7 @@ t.test(
       kind: 'Job',
       metadata: { name: 'unseen', uid: 'u1', resourceVersion: '1' },
     }
-    world.api.set(pods, podOf({ name: 'p', owner: { object: owner, resource: jobs } }))
+    world.api.set(pods, testPod({ name: 'p', owner: { object: owner, resource: jobs } }))
     world.api.serve = (path) => (path.endsWith('/jobs/unseen') ? owner : undefined)
     await world.startManager('c1')
     await world.run(10_000)

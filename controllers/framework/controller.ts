@@ -9,12 +9,12 @@
  * interrupt a reconcile and run it again, so state that outlives a run belongs in `context.memory`.
  */
 import type { Features } from '../../lib/api/features.ts'
-import type { Gate } from '../../lib/api/gates.ts'
+import type { FeatureGate } from '../../lib/api/gates.ts'
 import type { Resource } from '../../lib/api/kind.ts'
 import type { IpFamily } from '../../lib/api/meta/ip-address.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
 import type {
-  ApiClient,
+  ComponentClient,
   ApiObject,
   Informer,
   InformerScope,
@@ -31,11 +31,11 @@ import type { ControllerRecorder } from './run.ts'
 import type { Writes } from './writes.ts'
 
 /** An entry in `catalog.ts`. */
-export interface Controller {
+export interface ControllerDefinition {
   /** The name in `--controllers`: upstream's, if it has this controller. */
   readonly name: string
   /** The controller runs only if this feature gate is on. */
-  readonly gate?: Gate
+  readonly gate?: FeatureGate
   /** Set if it calls storage drivers or a cloud. It then starts at `LeaderTerm.exclusiveFromMs`. */
   readonly callsOutside?: boolean
   /**
@@ -81,18 +81,18 @@ export interface ControllerSetup extends ControllerEnvironment {
   /** For work that is not about one existing object, as when it follows a deletion. */
   reconcileKeys(reconciler: KeyReconciler): WorkQueue
   /** The keys that the objects of a kind stand for. They are queued when such an object changes or goes. */
-  keysOf<T extends ApiObject>(resource: Resource<T>, options?: KeyOptions<Persisted<T>>): KeySource
+  keysOf<T extends ApiObject>(resource: Resource<T>, options?: KeyOptions<Persisted<T>>): ReconcileKeySource
   /**
    * Runs `task` at the start and then every `periodMs`. Changes do not wake it. A period below a minute is
    * for polling; see `pollingClock`.
    */
-  every(name: string, periodMs: number, task: (context: ControllerContext) => Promise<void>): void
+  every(name: string, periodMs: number, task: (context: ReconcileContext) => Promise<void>): void
 }
 
 export type WatchedCache<T> = Pick<Informer<T>, 'addIndex' | 'onChange'>
 
 /** What one reconcile works with. */
-export interface ControllerContext extends ControllerEnvironment, Writes {
+export interface ReconcileContext extends ControllerEnvironment, Writes {
   /**
    * A cache that the setup has declared. It may be stale, but not in a run whose irreversible writes are
    * sent. A change to what the reconcile reads from it queues the key again, also if that was the absence of
@@ -129,14 +129,14 @@ interface Reconciler<Subject> {
   /** The number of concurrent reconciles. Defaults to 5. Unless it is 1, it grows while all of them hang. */
   readonly workers?: number | undefined
   /** Never runs concurrently for one key. */
-  readonly reconcile: (context: ControllerContext, subject: Subject) => Promise<ReconcileResult | void>
+  readonly reconcile: (context: ReconcileContext, subject: Subject) => Promise<ReconcileResult | void>
 }
 
 export interface ObjectReconciler<T> extends Reconciler<T>, Omit<KeyOptions<T>, 'keys'> {}
 
 export interface KeyReconciler extends Reconciler<string> {
   /** The reads and the memory of a key are kept while one of these sources has the key. */
-  readonly sources: readonly KeySource[]
+  readonly sources: readonly ReconcileKeySource[]
 }
 
 export interface KeyOptions<T> {
@@ -149,7 +149,7 @@ export interface KeyOptions<T> {
   readonly only?: ((object: T) => unknown) | undefined
 }
 
-export interface KeySource {
+export interface ReconcileKeySource {
   onChange(enqueue: (key: string) => void): void
   /** Undefined if no object stands for the key. The value changes when the key's own object is replaced. */
   find(key: string): string | undefined
@@ -163,13 +163,13 @@ export type ControllerPlatform = Pick<
 export interface ControllerManagerConfig {
   /** This replica's identity in leader election: c1, c2… */
   readonly identity: string
-  readonly client: ApiClient
+  readonly client: ComponentClient
   /** Default: `defaultFeatures`. */
   readonly features?: Features | undefined
   /**
    * Returns the client for a ServiceAccount in kube-system. If absent, controllers use the manager's client.
    */
-  readonly clientOf?: ((account: string) => ApiClient) | undefined
+  readonly clientOf?: ((account: string) => ComponentClient) | undefined
   /** The enabled controllers. Defaults to all. */
   readonly controllers?: readonly string[] | undefined
   /** The PEM key that signs legacy token Secrets. If absent, they are not populated. */
@@ -190,5 +190,5 @@ export interface ControllerManagerConfig {
   /** Runs the controllers without a Lease (`--leader-elect=false`). */
   readonly isOnlyReplica?: boolean
   /** Cloud provider controllers to run in addition to the catalog. */
-  readonly cloudControllers?: readonly Controller[] | undefined
+  readonly cloudControllers?: readonly ControllerDefinition[] | undefined
 }

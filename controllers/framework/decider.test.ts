@@ -7,13 +7,13 @@ import { deepEqual } from '../../lib/api/meta/json.ts'
 import { serviceUnavailable } from '../../lib/api/meta/status.ts'
 import type { ConfigMap, Pod } from '../../lib/api/persisted.ts'
 import { type ApiObject, NextTerm } from '../../lib/client/index.ts'
-import { type ApiBackend, clientOf } from '../../lib/client/model/api-backend.ts'
+import { type ApiBackend, clientOfBackend } from '../../lib/client/model/api-backend.ts'
 import { emptyClient } from '../../lib/client/model/discovery.ts'
 import { TestWorld } from '../../lib/client/testing/world.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import { confirmationMs } from './run.ts'
 import { createContext } from './context.ts'
-import type { ControllerContext, ControllerSetup } from './controller.ts'
+import type { ReconcileContext, ControllerSetup } from './controller.ts'
 import { soleTerm } from '../../lib/client/leadership/term.ts'
 
 const mapOf = (name: string) => ({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } })
@@ -32,7 +32,11 @@ async function setUp(...starts: ((setup: ControllerSetup) => unknown)[]) {
     }
     return { ...stream, requestBookmark }
   }
-  const client = clientOf({ ...backend, watch }, () => ({ author: 'user', process: 'c1' }), emptyClient)
+  const client = clientOfBackend(
+    { ...backend, watch },
+    () => ({ author: 'user', process: 'c1' }),
+    emptyClient,
+  )
   const fatalErrors: string[] = []
   const platform = {
     ...world.store.platform,
@@ -155,7 +159,7 @@ t.test('a cache that cannot catch up stops only the controllers that read it, wh
   t.same([api.all(configMaps).length, running.stalls().size], [0, 0])
 })
 
-type Reconcile = (context: ControllerContext, map: ConfigMap, api: TestWorld['api']) => Promise<unknown>
+type Reconcile = (context: ReconcileContext, map: ConfigMap, api: TestWorld['api']) => Promise<unknown>
 
 /** Runs `reconcile` for the ConfigMap `a`, which has a finalizer if `isHeld`, until nothing is left to do. */
 async function reconcileMap(reconcile: Reconcile, isHeld = false) {
@@ -272,7 +276,7 @@ t.test('an interrupted run leaves no memory, even if it catches the interruption
 })
 
 t.test('a context that is kept after its reconcile can write nothing', async (t) => {
-  let kept: ControllerContext | undefined
+  let kept: ReconcileContext | undefined
   const { map, api } = await reconcileMap(async (context) => {
     await context.irreversibly(() => {})
     kept = context
@@ -318,7 +322,7 @@ t.test('the memory of an object passes neither to its successor nor beyond its d
   const counts: number[] = []
   const { world, api } = await setUp((setup) => {
     setup.watch(secrets)
-    const reconcile = async (context: ControllerContext) => {
+    const reconcile = async (context: ReconcileContext) => {
       context.read(secrets).list()
       counts.push((context.memory(newCounter).count += 1))
     }
@@ -339,7 +343,7 @@ t.test('the memory of an object passes neither to its successor nor beyond its d
 })
 
 /** Never called. The type checker fails if one of these lines compiles. */
-export function hasNoOtherClient(context: ControllerContext, pod: Pod): unknown {
+export function hasNoOtherClient(context: ReconcileContext, pod: Pod): unknown {
   return [
     // @ts-expect-error
     context.config.client,

@@ -8,21 +8,21 @@
  * another run. A reconcile that has nothing irreversible to do runs once, and sends no request for this.
  */
 import { resourceQuotas } from '../../lib/api/core/resource-quota.ts'
-import type { ApiClient, ApiObject } from '../../lib/client/index.ts'
+import type { ComponentClient, ApiObject } from '../../lib/client/index.ts'
 import { AssertionFailed } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { beginDecision } from '../../lib/platform/instrumentation/decisions.ts'
 import type { ControllerCaches } from './caches.ts'
-import type { ControllerContext, ControllerEnvironment, ReconcileResult } from './controller.ts'
+import type { ReconcileContext, ControllerEnvironment, ReconcileResult } from './controller.ts'
 import { readClient } from './read-client.ts'
 import { type KeyState, ReconcileRun, type RunSeries } from './run.ts'
-import { Snapshot } from './snapshot.ts'
+import { CacheSnapshot } from './snapshot.ts'
 import { writesOf } from './writes.ts'
 
 /** What all workers of one controller share. */
 export interface DeciderOptions {
   readonly environment: ControllerEnvironment
-  readonly api: ApiClient
+  readonly api: ComponentClient
   readonly caches: ControllerCaches
   /** Called whenever a reconcile has changed something, which shows that it does not hang. */
   readonly onChange?: () => void
@@ -37,7 +37,7 @@ const afterCreateMs = 30_000
 export class Decider {
   readonly #options: DeciderOptions
   readonly #environment: ControllerEnvironment
-  readonly #snapshot = new Snapshot()
+  readonly #snapshot = new CacheSnapshot()
 
   /** The simulation tells decisions apart by `signal`, so no other decider may have the same one. */
   constructor(options: DeciderOptions, signal: AbortSignal) {
@@ -48,7 +48,7 @@ export class Decider {
   /** @throws what `reconcile` throws; ApiError if a cache cannot catch up; the signal's reason */
   async decide(
     state: KeyState,
-    reconcile: (context: ControllerContext) => Promise<ReconcileResult | void>,
+    reconcile: (context: ReconcileContext) => Promise<ReconcileResult | void>,
   ): Promise<ReconcileResult> {
     const { signal, platform } = this.#environment
     let hasCreated = false
@@ -89,7 +89,7 @@ export class Decider {
     }
   }
 
-  #contextOf(run: ReconcileRun, { reader }: KeyState): ControllerContext {
+  #contextOf(run: ReconcileRun, { reader }: KeyState): ReconcileContext {
     const { api, caches } = this.#options
     const environment = this.#environment
     return {

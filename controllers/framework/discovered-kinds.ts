@@ -30,7 +30,7 @@ import {
   isCollectable,
 } from './discovered-resources.ts'
 import type { ReadClient } from './read-client.ts'
-import { type Reader, ReaderSet } from './reads.ts'
+import { type ReadSet, ReaderSet } from './reads.ts'
 import { type TrackedCache, trackedCache } from './snapshot.ts'
 
 /** The discovery interval, as upstream. */
@@ -154,7 +154,7 @@ export class DiscoveredKinds {
   /** Finds a served kind by its plural name. `reader` is woken when the answer may have changed. */
   named(
     { group, resource, namespaced }: KindName,
-    reader: Reader | undefined,
+    reader: ReadSet | undefined,
   ): DiscoveredKind | 'loading' | 'unavailable' | 'not served' {
     this.#readers.add(reader)
     const known = this.#kinds.get(`${resource}.${group}`)

@@ -44,7 +44,7 @@ export async function unlessChanged(write: Promise<unknown>): Promise<boolean> {
 }
 
 /** Treats AlreadyExists and a terminating namespace as success. */
-export async function createOnce(create: Promise<unknown>): Promise<void> {
+export async function ensureCreated(create: Promise<unknown>): Promise<void> {
   try {
     await ignoreNotFound(create)
   } catch (error) {
@@ -53,17 +53,17 @@ export async function createOnce(create: Promise<unknown>): Promise<void> {
 }
 
 /** Whether authorization, admission or validation rejected a write, as opposed to a race or an outage. */
-export function isRefusal(error: unknown): boolean {
+export function isRejectedWrite(error: unknown): boolean {
   return error instanceof ApiError && [400, 403, 422].includes(error.code)
 }
 
 /** Returns a refusal, so that it does not hold up the writes that are independent of this one. */
-export async function refusalOf(write: Promise<unknown>): Promise<unknown> {
+export async function catchRejection(write: Promise<unknown>): Promise<unknown> {
   try {
     await write
     return undefined
   } catch (error) {
-    if (isRefusal(error)) return error
+    if (isRejectedWrite(error)) return error
     throw error
   }
 }

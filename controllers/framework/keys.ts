@@ -3,15 +3,15 @@ import type { Resource } from '../../lib/api/kind.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
 import { type ApiObject, type Informer, keyOf, splitKey } from '../../lib/client/index.ts'
-import type { KeyOptions, KeyReconciler, KeySource, ObjectReconciler } from './controller.ts'
-import { nothing } from './reads.ts'
+import type { KeyOptions, KeyReconciler, ReconcileKeySource, ObjectReconciler } from './controller.ts'
+import { ignoreChanges } from './reads.ts'
 
 /** `index` is an unused name for an index of the cache. */
 export function keySource<T extends ApiObject>(
   cache: Informer<T>,
   { keys, when = () => true, only }: KeyOptions<T>,
   index: string,
-): KeySource {
+): ReconcileKeySource {
   const keysOf = (object: T): readonly string[] => (when(object) ? (keys?.(object) ?? [keyOf(object)]) : [])
   if (keys) cache.addIndex(index, keysOf)
   return {
@@ -41,14 +41,14 @@ export function keySource<T extends ApiObject>(
 export function byObjectKey<T extends ApiObject>(
   resource: Resource<T>,
   { reconcile, scope, when, ...reconciler }: ObjectReconciler<Persisted<T>>,
-  source: KeySource,
+  source: ReconcileKeySource,
 ): KeyReconciler {
   return {
     ...reconciler,
     sources: [source],
     reconcile: async (context, key) => {
       const { namespace, name } = splitKey(key)
-      const object = context.read(resource, scope).only(nothing).get(namespace, name)
+      const object = context.read(resource, scope).only(ignoreChanges).get(namespace, name)
       if (!object || when?.(object) === false) return
       return await reconcile(context, object)
     },

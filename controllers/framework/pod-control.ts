@@ -16,7 +16,7 @@ import type { ApiObject } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
-import type { ControllerContext } from './controller.ts'
+import type { ReconcileContext } from './controller.ts'
 import { inBatches, slowStart } from './slow-start.ts'
 
 /** The maximum number of pods created or deleted per reconcile (upstream's BurstReplicas). */
@@ -65,7 +65,7 @@ export function untilAvailableMs(
 const uncertainPods = (): Map<string, number> => new Map()
 
 /** How long the owner must still wait for a pod that it may have created. Undefined if it may act. */
-export function uncertainWaitMs(context: ControllerContext, owner: ApiObject): number | undefined {
+export function uncertainWaitMs(context: ReconcileContext, owner: ApiObject): number | undefined {
   const uncertain = context.memory(uncertainPods)
   const nowMs = context.platform.clock.monotonicMs()
   for (const [name, untilMs] of uncertain) {
@@ -84,7 +84,7 @@ export interface PodOwner {
 
 /** Creates pods in slow-start batches. Returns the first error. */
 export async function createPods(
-  context: ControllerContext,
+  context: ReconcileContext,
   { owner, component }: PodOwner,
   pods: readonly Unsaved<Pod>[],
 ): Promise<unknown> {
@@ -125,7 +125,7 @@ async function createNamed(create: () => Promise<unknown>): Promise<void> {
 
 /** Returns the first error. */
 export async function deletePods(
-  context: ControllerContext,
+  context: ReconcileContext,
   { owner, component }: PodOwner,
   pods: readonly Pod[],
 ): Promise<unknown> {

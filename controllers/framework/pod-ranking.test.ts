@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
-import { epochMs, podOf } from '../testing/objects.ts'
+import { epochMs, testPod } from '../testing/objects.ts'
 import { rankForDeletion } from './pod-ranking.ts'
 
 const nowMs = epochMs + 10_000_000
@@ -10,20 +10,20 @@ const names = (pods: readonly { metadata: { name?: string | undefined } }[]) =>
 
 t.test('the least valuable pods are deleted first', (t) => {
   const ordered = [
-    podOf({ name: 'unscheduled', phase: 'Pending' }),
-    podOf({ name: 'pending', phase: 'Pending', nodeName: 'n1' }),
-    podOf({ name: 'unknown', phase: 'Unknown', nodeName: 'n1' }),
-    podOf({ name: 'unready', ready: false, nodeName: 'n1' }),
-    podOf({
+    testPod({ name: 'unscheduled', phase: 'Pending' }),
+    testPod({ name: 'pending', phase: 'Pending', nodeName: 'n1' }),
+    testPod({ name: 'unknown', phase: 'Unknown', nodeName: 'n1' }),
+    testPod({ name: 'unready', ready: false, nodeName: 'n1' }),
+    testPod({
       name: 'cheap',
       nodeName: 'n1',
       annotations: { 'controller.kubernetes.io/pod-deletion-cost': '-5' },
     }),
-    podOf({ name: 'crowded', nodeName: 'n1' }),
-    podOf({ name: 'fresh', nodeName: 'n2', readySinceMs: nowMs - 2000 }),
-    podOf({ name: 'restarted', nodeName: 'n2', restarts: 4 }),
-    podOf({ name: 'young', nodeName: 'n2', createdMs: nowMs - 5000, readySinceMs: epochMs }),
-    podOf({ name: 'old', nodeName: 'n2' }),
+    testPod({ name: 'crowded', nodeName: 'n1' }),
+    testPod({ name: 'fresh', nodeName: 'n2', readySinceMs: nowMs - 2000 }),
+    testPod({ name: 'restarted', nodeName: 'n2', restarts: 4 }),
+    testPod({ name: 'young', nodeName: 'n2', createdMs: nowMs - 5000, readySinceMs: epochMs }),
+    testPod({ name: 'old', nodeName: 'n2' }),
   ]
   t.same(names(rankForDeletion([...ordered].reverse(), ordered, nowMs)), names(ordered))
   t.end()
@@ -42,7 +42,7 @@ t.test('the order is total: it does not depend on the order of arrival', (t) => 
   fc.assert(
     fc.property(fc.array(pod, { maxLength: 12 }), fc.infiniteStream(fc.nat()), (facts, draws) => {
       const pods = facts.map((fact, index) =>
-        podOf({
+        testPod({
           ...fact,
           name: `p${index}`,
           createdMs: nowMs - fact.age * 1000,

@@ -10,7 +10,7 @@
  * Source: Kubernetes pkg/controller/controller_utils.go (ActivePodsWithRanks).
  */
 import { isPodReady, podCondition } from '../../lib/api/core/pod-conditions.ts'
-import { parseTime } from '../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../lib/api/meta/time.ts'
 import type { Pod } from '../../lib/api/persisted.ts'
 import { compareTexts } from './adoption.ts'
 
@@ -47,7 +47,7 @@ interface Rank {
 function rankOf(pod: Pod, perNode: ReadonlyMap<string, number>, nowMs: number): Rank {
   const node = pod.spec.nodeName ?? ''
   const isReady = isPodReady(pod)
-  const readyMs = isReady ? parseTime(podCondition(pod, 'Ready')?.lastTransitionTime) : undefined
+  const readyMs = isReady ? parseApiTime(podCondition(pod, 'Ready')?.lastTransitionTime) : undefined
   return {
     numbers: [
       node === '' ? 0 : 1,
@@ -57,7 +57,7 @@ function rankOf(pod: Pod, perNode: ReadonlyMap<string, number>, nowMs: number): 
       -(perNode.get(node) ?? 0),
       ageBucket(readyMs, nowMs),
       -restartsOf(pod),
-      ageBucket(parseTime(pod.metadata.creationTimestamp), nowMs),
+      ageBucket(parseApiTime(pod.metadata.creationTimestamp), nowMs),
     ],
     uid: pod.metadata.uid,
   }

@@ -3,7 +3,7 @@ import t from 'tap'
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import { type ApiObject, Cache } from '../../lib/client/index.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
-import { CacheReaders, type CacheView, nothing, Reader } from './reads.ts'
+import { CacheReaders, type CacheView, ignoreChanges, ReadSet } from './reads.ts'
 
 const namespace = fc.constantFrom('a', 'b')
 const name = fc.constantFrom('x', 'y')
@@ -37,7 +37,7 @@ function setUp() {
     cache.apply({ type: isDeleted ? 'DELETED' : 'MODIFIED', object })
   }
   const counter = { wakeCount: 0 }
-  return { readers, apply, counter, reader: new Reader(() => (counter.wakeCount += 1)) }
+  return { readers, apply, counter, reader: new ReadSet(() => (counter.wakeCount += 1)) }
 }
 
 /** All that a plan could learn from this read. */
@@ -80,7 +80,7 @@ t.test('nothing wakes a reader that was cleared, or whose read asked for nothing
   view.get('a', 'x')
   view.byIndex('color', 'red')
   reader.clear()
-  view.only(nothing).list()
+  view.only(ignoreChanges).list()
   apply({ namespace: 'a', name: 'x', color: 'red', size: 'S', isDeleted: false })
   t.equal(counter.wakeCount, 0)
 })

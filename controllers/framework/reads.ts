@@ -33,10 +33,10 @@ export type LoadedView<T> = CacheView<T> | 'loading' | 'unavailable'
 /** For `only`: creations and deletions wake the key, and updates do not. */
 export const existence = ({ metadata }: ApiObject): unknown => metadata.uid
 /** For `only`: no change wakes the key. */
-export const nothing = (): undefined => undefined
+export const ignoreChanges = (): undefined => undefined
 
 /** The reads of one key's last reconcile. */
-export class Reader {
+export class ReadSet {
   readonly wake: () => void
   #removals: (() => void)[] = []
 
@@ -56,9 +56,9 @@ export class Reader {
 
 /** The readers that depend on something other than objects, such as the state of a cache. */
 export class ReaderSet {
-  readonly #readers = new Set<Reader>()
+  readonly #readers = new Set<ReadSet>()
 
-  add(reader: Reader | undefined): void {
+  add(reader: ReadSet | undefined): void {
     if (!reader) return
     this.#readers.add(reader)
     reader.onClear(() => this.#readers.delete(reader))
@@ -75,7 +75,7 @@ export class ReaderSet {
 export type Undone<T> = ReadonlyMap<string, Pick<CacheChange<T>, 'before' | 'after'>>
 
 interface Read<T> {
-  readonly reader: Reader
+  readonly reader: ReadSet
   readonly where: ((object: T) => boolean) | undefined
   readonly part: ((object: T) => unknown) | undefined
 }
@@ -111,8 +111,8 @@ export class CacheReaders<T extends ApiObject> {
   }
 
   /** Without a reader, nothing is recorded. The view hides the `undone` changes. */
-  viewFor(reader: Reader | undefined, undone?: Undone<T>, part?: (object: T) => unknown): CacheView<T> {
-    const isRecorded = reader !== undefined && part !== nothing
+  viewFor(reader: ReadSet | undefined, undone?: Undone<T>, part?: (object: T) => unknown): CacheView<T> {
+    const isRecorded = reader !== undefined && part !== ignoreChanges
     const select = (
       latest: readonly T[],
       grouping: Grouping<T> | undefined,
@@ -138,16 +138,16 @@ export class CacheReaders<T extends ApiObject> {
   }
 
   /** Records a read of the namespace, also if the cache is not loaded yet. */
-  wakeOnChangeIn(namespace: string, reader: Reader): void {
+  wakeOnChangeIn(namespace: string, reader: ReadSet): void {
     record(this.#byNamespace, namespace, { reader, where: undefined, part: undefined })
   }
 
   /** Wakes `reader` if its view has hidden a change that concerns it. */
-  wakeForUndone(reader: Reader, undone: Undone<T>): void {
+  wakeForUndone(reader: ReadSet, undone: Undone<T>): void {
     for (const { before, after } of undone.values()) this.#wake(before, after, reader)
   }
 
-  #wake(before: T | undefined, after: T | undefined, only?: Reader): void {
+  #wake(before: T | undefined, after: T | undefined, only?: ReadSet): void {
     wakeIn(this.#byKey, before, after, only)
     wakeIn(this.#byNamespace, before, after, only)
     for (const grouping of this.#byIndex.values()) wakeIn(grouping, before, after, only)
@@ -187,7 +187,7 @@ function wakeIn<T>(
   { namesOf, reads }: Grouping<T>,
   before: T | undefined,
   after: T | undefined,
-  only: Reader | undefined,
+  only: ReadSet | undefined,
 ): void {
   if (reads.size === 0) return
   const left = before ? namesOf(before) : []

@@ -23,13 +23,13 @@ import type { PodTemplateSpec } from '../../lib/api/types.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { adoptAndRelease, compareTexts } from './adoption.ts'
-import type { ControllerContext } from './controller.ts'
-import { templateOf, templatePatch } from './template-patch.ts'
+import type { ReconcileContext } from './controller.ts'
+import { revisionTemplateOf, templatePatch } from './template-patch.ts'
 
 /** The label that records a pod's revision. */
 export const revisionHashLabel = 'controller-revision-hash'
 
-export interface HistoryOptions<O extends ApiObject> {
+export interface RevisionHistoryOptions<O extends ApiObject> {
   readonly owner: Persisted<O>
   readonly resource: Resource<O>
   readonly template: PodTemplateSpec | undefined
@@ -48,7 +48,7 @@ export type HistoryPlan =
   /** The owner is being deleted, so the garbage collector would delete a new revision at once. */
   | { readonly type: 'skip'; readonly revision: Named<Unsaved<ControllerRevision>> }
 
-export interface History {
+export interface RevisionHistory {
   /** The revisions that the owner controlled before this reconcile created one. */
   readonly known: readonly ControllerRevision[]
   /** The revision of the owner's template. */
@@ -61,11 +61,11 @@ export interface History {
  * @throws ApiError, NetworkError
  */
 export async function syncHistory<O extends Unsaved<DaemonSet | StatefulSet>>(
-  context: ControllerContext,
+  context: ReconcileContext,
   resource: Resource<O>,
   owner: Persisted<O>,
   emptyStatus: O['status'],
-): Promise<History | undefined> {
+): Promise<RevisionHistory | undefined> {
   const { namespace } = owner.metadata
   const selector = labelSelectorFrom(owner.spec?.selector)
   const adoption = { owner, ownerResource: resource, resource: controllerRevisions, selector }
@@ -94,7 +94,7 @@ export async function syncHistory<O extends Unsaved<DaemonSet | StatefulSet>>(
 }
 
 /** Finds, renumbers or creates the revision for the current template. Pure. */
-export function planHistory<O extends ApiObject>(options: HistoryOptions<O>): HistoryPlan {
+export function planHistory<O extends ApiObject>(options: RevisionHistoryOptions<O>): HistoryPlan {
   const sorted = sortRevisions(options.revisions)
   const wanted = newRevision(options, (sorted.at(-1)?.revision ?? 0) + 1)
   const equal = sorted.findLast((revision) => isSameData(revision, wanted))
@@ -106,7 +106,10 @@ export function planHistory<O extends ApiObject>(options: HistoryOptions<O>): Hi
 
 /** Whether two revisions contain the same template, regardless of serialization. */
 function isSameData(a: Unsaved<ControllerRevision>, b: Unsaved<ControllerRevision>): boolean {
-  return deepEqual(templatePatch(templateOf(a), Infinity), templatePatch(templateOf(b), Infinity))
+  return deepEqual(
+    templatePatch(revisionTemplateOf(a), Infinity),
+    templatePatch(revisionTemplateOf(b), Infinity),
+  )
 }
 
 /** Oldest first. */
@@ -129,7 +132,7 @@ export function hashOfRevision(revision: Unsaved<ControllerRevision>): string {
  * label.
  */
 function newRevision<O extends ApiObject>(
-  options: HistoryOptions<O>,
+  options: RevisionHistoryOptions<O>,
   revision: number,
 ): Named<Unsaved<ControllerRevision>> {
   const { owner, resource, template, collisionCount } = options
@@ -171,7 +174,7 @@ export function surplusRevisions(
 
 /** @throws ApiError, NetworkError */
 export async function deleteRevisions(
-  context: ControllerContext,
+  context: ReconcileContext,
   revisions: readonly ControllerRevision[],
 ): Promise<void> {
   for (const revision of revisions) await context.delete(controllerRevisions, revision)

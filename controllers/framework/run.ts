@@ -16,8 +16,8 @@ import type { ApiObject, EventRecorder } from '../../lib/client/index.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 
-import type { CacheView, LoadedView, Reader } from './reads.ts'
-import type { Snapshot, TrackedCache } from './snapshot.ts'
+import type { CacheView, LoadedView, ReadSet } from './reads.ts'
+import type { CacheSnapshot, TrackedCache } from './snapshot.ts'
 
 /**
  * A run may go on writing for this long after its first change. The time does not count from the barrier, so
@@ -36,7 +36,7 @@ export type ControllerRecorder = Pick<EventRecorder, 'event'>
 
 /** What is kept about one key between its reconciles. A periodic task has no reader. */
 export interface KeyState {
-  readonly reader: Reader | undefined
+  readonly reader: ReadSet | undefined
   readonly memory: Map<() => unknown, object>
 }
 
@@ -45,7 +45,7 @@ export interface RunSeries {
   readonly signal: AbortSignal
   readonly clock: Clock
   readonly state: KeyState
-  readonly snapshot: Snapshot
+  readonly snapshot: CacheSnapshot
   /** By uid, how often a write has found another version of the object. */
   readonly lostRaces: Map<string, number>
   /** Called after each irreversible write that has changed something. */

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { trusted } from '../../lib/api/meta/json.ts'
 import type { ApiObject, CacheChange } from '../../lib/client/index.ts'
-import { Snapshot, type TrackedCache } from './snapshot.ts'
+import { CacheSnapshot, type TrackedCache } from './snapshot.ts'
 
 /** Two caches that catch up by listing, one after the other. The first `changeCount` lists bring a change. */
 function listingCaches(changeCount: number): TrackedCache<ApiObject>[] {
@@ -24,6 +24,6 @@ function listingCaches(changeCount: number): TrackedCache<ApiObject>[] {
 
 t.test('lists that keep skipping the common revision fail the snapshot', async (t) => {
   const { signal } = new AbortController()
-  await t.resolves(new Snapshot().take(listingCaches(4), signal))
-  await t.rejects(new Snapshot().take(listingCaches(6), signal), /no common revision after 3 lists/)
+  await t.resolves(new CacheSnapshot().take(listingCaches(4), signal))
+  await t.rejects(new CacheSnapshot().take(listingCaches(6), signal), /no common revision after 3 lists/)
 })

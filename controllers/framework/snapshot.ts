@@ -9,7 +9,7 @@ import { trusted } from '../../lib/api/meta/json.ts'
 import { serviceUnavailable } from '../../lib/api/meta/status.ts'
 import type { ApiObject, CacheChange, SharedInformer } from '../../lib/client/index.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import { CacheReaders, type Reader, ReaderSet, type Undone } from './reads.ts'
+import { CacheReaders, type ReadSet, ReaderSet, type Undone } from './reads.ts'
 
 export interface TrackedCache<T extends ApiObject> {
   readonly informer: SharedInformer<T>
@@ -31,7 +31,7 @@ export function trackedCache<T extends ApiObject>(informer: SharedInformer<T>): 
  */
 const attemptsMax = 3
 
-export class Snapshot {
+export class CacheSnapshot {
   readonly #recordings = new Map<TrackedCache<ApiObject>, Recording>()
 
   /** Undefined if the cache is not part of the snapshot. */
@@ -60,7 +60,7 @@ export class Snapshot {
   }
 
   /** Empties the snapshot, and wakes `reader` if it has missed a change. */
-  release(reader: Reader | undefined): void {
+  release(reader: ReadSet | undefined): void {
     for (const [{ readers }, { stop, undone }] of this.#recordings) {
       stop()
       if (reader) readers.wakeForUndone(reader, undone)

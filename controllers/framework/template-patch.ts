@@ -32,7 +32,7 @@ export function templatePatch(template: PodTemplateSpec | undefined, minor: numb
 }
 
 /** The template that a revision holds. */
-export function templateOf(revision: ControllerRevision): PodTemplateSpec {
+export function revisionTemplateOf(revision: ControllerRevision): PodTemplateSpec {
   const { $patch: _, ...template } = trusted<PodTemplateSpec & { $patch?: string }>(
     valueAt(revision.data, ['spec', 'template']) ?? {},
   )

@@ -14,10 +14,10 @@ import { pollingClock, sleep } from '../../lib/platform/clock.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
 import { StallRecord } from '../../lib/platform/timeouts/liveness.ts'
 import { stretched } from '../../lib/platform/timeouts/slowdown.ts'
-import type { ControllerContext, ControllerPlatform, KeyReconciler } from './controller.ts'
+import type { ReconcileContext, ControllerPlatform, KeyReconciler } from './controller.ts'
 import { Decider, type DeciderOptions } from './decider.ts'
 import { KeyRateLimiter } from './key-rate-limiter.ts'
-import { Reader } from './reads.ts'
+import { ReadSet } from './reads.ts'
 import type { KeyState } from './run.ts'
 
 const workersDefault = 5
@@ -117,10 +117,10 @@ export class QueueWorkers {
   async #work(decider: Decider, key: string, signal: AbortSignal): Promise<void> {
     const { name, reconcile, sources } = this.#reconciler
     const queue = this.#queue
-    const state = this.#states.get(key) ?? newState(new Reader(() => queue.add(key)))
+    const state = this.#states.get(key) ?? newState(new ReadSet(() => queue.add(key)))
     this.#states.set(key, state)
     let isFirstRun = true
-    const reconcileKey = async (context: ControllerContext) => {
+    const reconcileKey = async (context: ReconcileContext) => {
       const subject = sources[0]?.find(key)
       // The snapshot of a later run may still show the former subject. The source has queued the key again.
       if (subject !== state.subject && !isFirstRun) return
@@ -162,7 +162,7 @@ export class QueueWorkers {
 export function runPeriodically(
   options: LoopOptions,
   { name, periodMs }: { readonly name: string; readonly periodMs: number },
-  task: (context: ControllerContext) => Promise<void>,
+  task: (context: ReconcileContext) => Promise<void>,
 ): void {
   const { platform } = options.environment
   const clock = periodMs < pollPeriodMsMax ? pollingClock(platform.clock) : platform.clock
@@ -179,7 +179,7 @@ export function runPeriodically(
   })
 }
 
-function newState(reader: Reader | undefined): QueuedKey {
+function newState(reader: ReadSet | undefined): QueuedKey {
   return { reader, memory: new Map(), subject: undefined }
 }
 

@@ -10,14 +10,14 @@ import { fieldOf, isArray } from '../../lib/api/meta/json.ts'
 import { conflict, failedValidation, isConflict, isInvalid } from '../../lib/api/meta/status.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
 import type {
-  ApiClient,
+  ComponentClient,
   ApiObject,
   CallOptions,
   DeleteCallOptions,
   PatchOptions,
 } from '../../lib/client/index.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import { createOnce, ignoreNotFound, isObjectNotFound } from './errors.ts'
+import { ensureCreated, ignoreNotFound, isObjectNotFound } from './errors.ts'
 import { isReversibleCreate, isReversibleStatus, isReversibleUpdate } from './reversible.ts'
 import type { ReconcileRun } from './run.ts'
 
@@ -88,7 +88,7 @@ export interface Writes {
   irreversibly<R>(action: () => R | Promise<R>): Promise<R>
 }
 
-export function writesOf(api: ApiClient, run: ReconcileRun): Writes {
+export function writesOf(api: ComponentClient, run: ReconcileRun): Writes {
   const { signal } = run
   const clientOf = <T extends ApiObject>(resource: Resource<T>, { metadata }: Pick<ApiObject, 'metadata'>) =>
     api.resource(resource, metadata.namespace)
@@ -106,7 +106,7 @@ export function writesOf(api: ApiClient, run: ReconcileRun): Writes {
         clientOf(resource, object).updateStatus(object, { signal }),
       ),
     publish: async (resource, object) => {
-      if (object.metadata.resourceVersion === undefined) await createOnce(writes.create(resource, object))
+      if (object.metadata.resourceVersion === undefined) await ensureCreated(writes.create(resource, object))
       else await ignoreNotFound(writes.update(resource, object))
     },
     delete: (resource, object, options) => deleteJudged(api, run, { resource, object }, options),
@@ -144,7 +144,7 @@ interface Judged<T extends ApiObject> {
 }
 
 async function deleteJudged<T extends ApiObject>(
-  api: ApiClient,
+  api: ComponentClient,
   run: ReconcileRun,
   { resource, object }: Judged<T>,
   options: DeleteOptions | undefined,
@@ -165,7 +165,7 @@ async function deleteJudged<T extends ApiObject>(
 }
 
 async function setFields<T extends ApiObject>(
-  api: ApiClient,
+  api: ComponentClient,
   run: ReconcileRun,
   { resource, object }: Judged<T>,
   fields: Fields,

@@ -2,7 +2,7 @@
  * A bounded cache of owners that are known not to exist, so that many dependents cause only one lookup. Uids
  * are never reused, so entries cannot become stale.
  */
-import type { Identity } from './graph.ts'
+import type { ObjectIdentity } from './graph.ts'
 
 /** Entries kept (upstream: 500). */
 export const absentOwnersMax = 500
@@ -10,11 +10,11 @@ export const absentOwnersMax = 500
 export class AbsentOwners {
   readonly #keys = new Set<string>()
 
-  has(identity: Identity): boolean {
+  has(identity: ObjectIdentity): boolean {
     return this.#keys.has(keyOf(identity))
   }
 
-  add(identity: Identity): void {
+  add(identity: ObjectIdentity): void {
     const key = keyOf(identity)
     this.#keys.delete(key)
     this.#keys.add(key)
@@ -25,6 +25,6 @@ export class AbsentOwners {
 }
 
 /** Uses the full identity, because a reference can have an existing uid with the wrong kind or namespace. */
-function keyOf({ apiVersion, kind, namespace, name, uid }: Identity): string {
+function keyOf({ apiVersion, kind, namespace, name, uid }: ObjectIdentity): string {
   return [uid, apiVersion, kind, namespace ?? '', name].join('|')
 }

@@ -6,7 +6,7 @@ import type { ConfigMap, OwnerReference } from '../../lib/api/types.ts'
 import { seededRandom } from '../../lib/platform/random.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { untilEvent } from '../testing/events.ts'
-import { nodeOf, widgets } from '../testing/objects.ts'
+import { testNode, testWidgets } from '../testing/objects.ts'
 import { collectedKinds } from './live-reads.ts'
 
 // A wall-clock limit for the whole file, allowing for a busy machine.
@@ -93,17 +93,17 @@ t.test('custom resources can be owners and dependents, even if their CRD is crea
   const apiVersion = 'example.com/v1'
   put(world, 'early', [owner])
   await world.run(1000)
-  world.api.kinds = [...commonKinds, widgets]
+  world.api.kinds = [...commonKinds, testWidgets]
   const metadata = { name: 'w', namespace: 'default', uid: 'uid-w' }
-  world.api.set(widgets, { apiVersion, kind: 'Widget', metadata })
+  world.api.set(testWidgets, { apiVersion, kind: 'Widget', metadata })
   put(world, 'late', [owner])
   const owned = { name: 'owned', namespace: 'default', ownerReferences: [reference('late')] }
-  world.api.set(widgets, { apiVersion, kind: 'Widget', metadata: owned })
+  world.api.set(testWidgets, { apiVersion, kind: 'Widget', metadata: owned })
   await world.run(20_000)
   t.same(names(world), ['early', 'late'])
-  t.equal(world.api.all(widgets).length, 2)
-  world.api.remove(widgets, 'default', 'w')
-  await world.until(() => names(world).length + world.api.all(widgets).length === 0, 'all to go')
+  t.equal(world.api.all(testWidgets).length, 2)
+  world.api.remove(testWidgets, 'default', 'w')
+  await world.until(() => names(world).length + world.api.all(testWidgets).length === 0, 'all to go')
   put(world, 'orphan', [owner])
   await world.until(() => names(world).length === 0, 'the dependent created after its owner was deleted')
 })
@@ -173,7 +173,7 @@ t.test(
     const ownerReferences = [reference('owner')]
     const metadata = { name: 'elsewhere', namespace: 'kube-system', ownerReferences }
     world.api.set(kind, { apiVersion: 'v1', kind: 'ConfigMap', metadata })
-    world.api.set(nodes, { ...nodeOf('n9'), metadata: { name: 'n9', ownerReferences } })
+    world.api.set(nodes, { ...testNode('n9'), metadata: { name: 'n9', ownerReferences } })
     put(world, 'misnamed', [reference('other', { uid: 'uid-owner' })])
     for (const namespace of ['kube-system', ''])
       await untilEvent(
@@ -200,7 +200,7 @@ t.test('a wrong reference that is seen first does not harm the valid dependents'
 
 t.test('a cascade does not override an orphan deletion that the cache lacks', async (t) => {
   const world = await started(1n)
-  const { metadata } = world.api.set(nodes, nodeOf('top'))
+  const { metadata } = world.api.set(nodes, testNode('top'))
   put(world, 'middle', [{ ...reference('top', { uid: metadata.uid, block: true }), kind: 'Node' }])
   put(world, 'kept', [reference('middle')])
   await world.run(1000)

@@ -16,14 +16,14 @@ import type { OwnerReference } from '../../lib/api/types.ts'
 import type { ApiObject, WorkQueue } from '../../lib/client/index.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { kindWaitMs, type Patience } from '../framework/all-kinds.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext, ReconcileResult } from '../framework/controller.ts'
 import { inBatches } from '../framework/slow-start.ts'
 import { AbsentOwners } from './absent-owners.ts'
 import type { Collector } from './collector.ts'
 import {
   blockingDependents,
   type CollectAction,
-  decide,
+  decideCollection,
   type OwnerFinding,
   type OwnerState,
 } from './decide.ts'
@@ -49,12 +49,12 @@ const foregroundPatience: Patience = {
   listsAggregated: false,
 }
 
-export const garbageCollectorController: Controller = {
+export const garbageCollectorController: ControllerDefinition = {
   name: 'garbage-collector-controller',
   start: (setup) => {
     const queueFor = (
       name: string,
-      work: (context: ControllerContext, uid: string) => Promise<ReconcileResult | void>,
+      work: (context: ReconcileContext, uid: string) => Promise<ReconcileResult | void>,
     ): WorkQueue =>
       setup.reconcileKeys({ name: `garbage-collector-${name}`, sources: [], workers, reconcile: work })
     const graph = new OwnerGraph()
@@ -94,7 +94,7 @@ function removeNode(collector: Collector, uid: string): void {
 
 /** Without `mayWait`, an object that is part of a foreground deletion is passed on to that queue. */
 async function collect(
-  context: ControllerContext,
+  context: ReconcileContext,
   collector: Collector,
   uid: string,
   mayWait: boolean,
@@ -124,19 +124,19 @@ async function collect(
   const owners: OwnerFinding[] = []
   for (const reference of live.metadata.ownerReferences ?? [])
     owners.push({ reference, state: await readOwnerState(context, collector, { kind, live }, reference) })
-  let action = decide({ live, owners, dependents: graph.dependentsOf(uid) })
+  let action = decideCollection({ live, owners, dependents: graph.dependentsOf(uid) })
   // The object's own dependents decide whether a foreground deletion cascades.
   const isCascading = owners.some(({ state }) => state === 'waiting')
   if (isCascading && action.type === 'delete' && action.policy !== 'Foreground') {
     if (!mayWait) return collector.foreground.add(uid)
     await collector.kinds.catchUp(foregroundPatience)
-    action = decide({ live, owners, dependents: graph.dependentsOf(uid) })
+    action = decideCollection({ live, owners, dependents: graph.dependentsOf(uid) })
   }
   await execute(context, { kind, live }, action)
 }
 
 async function readOwnerState(
-  context: ControllerContext,
+  context: ReconcileContext,
   collector: Collector,
   { kind: dependentKind, live }: LiveObject,
   reference: OwnerReference,
@@ -164,7 +164,7 @@ async function readOwnerState(
 
 /** Records an event if a reference points to an object in another namespace. */
 function reportInvalid(
-  context: ControllerContext,
+  context: ReconcileContext,
   graph: OwnerGraph,
   { apiVersion, kind, name, uid }: OwnerReference,
   live: Persisted<ApiObject>,
@@ -176,7 +176,7 @@ function reportInvalid(
   context.recorder('garbage-collector-controller').event(live, 'Warning', 'OwnerRefInvalidNamespace', message)
 }
 
-async function execute(context: ControllerContext, object: LiveObject, action: CollectAction): Promise<void> {
+async function execute(context: ReconcileContext, object: LiveObject, action: CollectAction): Promise<void> {
   if (action.type === 'drop-references') await removeOwners(context, object, action.uids)
   if (action.type !== 'delete') return
   const live = action.unblock ? await unblockOwners(context, object) : object.live
@@ -185,7 +185,7 @@ async function execute(context: ControllerContext, object: LiveObject, action: C
 
 /** Removes the foregroundDeletion finalizer once no blocking dependents remain. */
 async function finishForeground(
-  context: ControllerContext,
+  context: ReconcileContext,
   collector: Collector,
   owner: LiveObject,
 ): Promise<void> {

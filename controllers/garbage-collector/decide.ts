@@ -41,7 +41,7 @@ export interface ObservedItem {
   readonly dependents: readonly Pick<GraphNode, 'isWaiting'>[]
 }
 
-export function decide({ live, owners, dependents }: ObservedItem): CollectAction {
+export function decideCollection({ live, owners, dependents }: ObservedItem): CollectAction {
   if (owners.length === 0 || owners.some(({ state }) => state === 'unknown')) return { type: 'none' }
   const gone = owners.filter(({ state }) => state !== 'solid')
   if (gone.length === 0) return { type: 'none' }

@@ -17,7 +17,7 @@ export const foregroundFinalizer = 'foregroundDeletion'
 export const orphanFinalizer = 'orphan'
 
 /** Identifies an object on the apiserver. */
-export interface Identity {
+export interface ObjectIdentity {
   readonly apiVersion: string
   readonly kind: string
   /** Undefined at cluster scope. */
@@ -27,7 +27,7 @@ export interface Identity {
 }
 
 export interface GraphNode {
-  readonly identity: Identity
+  readonly identity: ObjectIdentity
   readonly owners: readonly OwnerReference[]
   readonly dependents: ReadonlySet<string>
   /** Referenced but not yet observed. */
@@ -40,7 +40,7 @@ export interface GraphNode {
 }
 
 interface MutableNode {
-  identity: Identity
+  identity: ObjectIdentity
   owners: readonly OwnerReference[]
   readonly dependents: Set<string>
   isVirtual: boolean
@@ -128,7 +128,10 @@ export class OwnerGraph {
   }
 
   /** The identity that each dependent's reference gives the owner. */
-  #claimsOn({ identity, dependents }: MutableNode): readonly { dependent: string; claimed: Identity }[] {
+  #claimsOn({
+    identity,
+    dependents,
+  }: MutableNode): readonly { dependent: string; claimed: ObjectIdentity }[] {
     return [...dependents]
       .map((dependent) => {
         const node = this.#nodes.get(dependent)
@@ -140,7 +143,7 @@ export class OwnerGraph {
       .filter(isDefined)
   }
 
-  #insert(identity: Identity): MutableNode {
+  #insert(identity: ObjectIdentity): MutableNode {
     const node: MutableNode = {
       identity,
       owners: [],
@@ -197,24 +200,24 @@ export class OwnerGraph {
   }
 }
 
-export function identityOf(object: Identified<ApiObject>): Identity {
+export function identityOf(object: Identified<ApiObject>): ObjectIdentity {
   const { namespace, name, uid } = object.metadata
   return { apiVersion: object.apiVersion, kind: object.kind, namespace: namespace || undefined, name, uid }
 }
 
 /** A dependent in any namespace can name a cluster-scoped owner. */
-function canName(claimed: Identity, owner: Identity): boolean {
+function canName(claimed: ObjectIdentity, owner: ObjectIdentity): boolean {
   return isSameIdentity(claimed, { ...owner, namespace: owner.namespace ?? claimed.namespace })
 }
 
-export function isSameIdentity(a: Identity, b: Identity): boolean {
+export function isSameIdentity(a: ObjectIdentity, b: ObjectIdentity): boolean {
   return (
     a.apiVersion === b.apiVersion && a.kind === b.kind && a.namespace === b.namespace && a.name === b.name
   )
 }
 
 /** An owner is in its dependent's namespace, unless its kind is cluster-scoped. */
-export function ownerIdentity(owner: OwnerReference, namespace: string | undefined): Identity {
+export function ownerIdentity(owner: OwnerReference, namespace: string | undefined): ObjectIdentity {
   const { apiVersion, kind, name, uid } = owner
   return { apiVersion, kind, namespace, name, uid }
 }

@@ -6,14 +6,14 @@ import type { Resource } from '../../lib/api/kind.ts'
 import { parseApiVersion } from '../../lib/api/meta/owner.ts'
 import type { ControllerEnvironment } from '../framework/controller.ts'
 import type { DiscoveredKinds } from '../framework/discovered-kinds.ts'
-import type { Identity, OwnerGraph } from './graph.ts'
+import type { ObjectIdentity, OwnerGraph } from './graph.ts'
 
 export class KindResolver {
   readonly #environment: ControllerEnvironment
   readonly #discovered: DiscoveredKinds
   readonly #graph: OwnerGraph
   /** By the uid of a waiting object, the identity whose kind is unknown: its own, or that of an owner. */
-  readonly #unknown = new Map<string, Identity>()
+  readonly #unknown = new Map<string, ObjectIdentity>()
 
   /** `requeue` gets the uid of each waiting object whose kind has been discovered. */
   constructor(
@@ -35,7 +35,7 @@ export class KindResolver {
   }
 
   /** Returns undefined if the kind is unknown, and then lets `uid` wait. @throws ApiError, NetworkError */
-  async resolve(identity: Identity, uid: string): Promise<Resource | undefined> {
+  async resolve(identity: ObjectIdentity, uid: string): Promise<Resource | undefined> {
     const known = this.#find(identity)
     if (known) return known
     const isNew = !this.#unknown.has(uid)
@@ -49,25 +49,25 @@ export class KindResolver {
   }
 
   /** A reference to a version that has never been served cannot be resolved, as in Kubernetes. */
-  #find({ apiVersion, kind }: Identity): Resource | undefined {
+  #find({ apiVersion, kind }: ObjectIdentity): Resource | undefined {
     const { group, version } = parseApiVersion(apiVersion)
     const builtIn = findKindByGvk(group, version, kind)
     if (builtIn?.verbs.includes('get')) return builtIn
     return this.#discovered.hasServed(apiVersion) ? this.#discovered.find(apiVersion, kind) : undefined
   }
 
-  #report({ apiVersion, kind }: Identity, uid: string): void {
+  #report({ apiVersion, kind }: ObjectIdentity, uid: string): void {
     const { group } = parseApiVersion(apiVersion)
     const message = `an ownerRef has the kind ${group ? `${kind}.${group}` : kind}, which the cluster does not serve; until the reference is corrected, this object is not collected and may block its owner's deletion`
     const node = this.#graph.get(uid)
     for (const { identity } of node?.isVirtual === false ? [node] : this.#graph.dependentsOf(uid))
-      warn(this.#environment, identity, 'OwnerRefUnknownKind', message)
+      recordWarning(this.#environment, identity, 'OwnerRefUnknownKind', message)
   }
 }
 
-export function warn(
+export function recordWarning(
   { recorder }: ControllerEnvironment,
-  identity: Identity,
+  identity: ObjectIdentity,
   reason: string,
   message: string,
 ): void {

@@ -10,13 +10,13 @@ import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { ReadClient } from '../framework/read-client.ts'
 import { isCollectable } from '../framework/discovered-resources.ts'
 import { ignoreNotFound, isObjectNotFound } from '../framework/errors.ts'
-import { type Identity } from './graph.ts'
+import { type ObjectIdentity } from './graph.ts'
 
 /** Reads the live object; undefined if it was deleted or recreated with another uid. */
 export async function readLive(
   client: ReadClient,
   kind: Resource,
-  identity: Identity,
+  identity: ObjectIdentity,
 ): Promise<Persisted<KubeObject> | undefined> {
   const namespace = kind.namespaced ? identity.namespace : undefined
   try {

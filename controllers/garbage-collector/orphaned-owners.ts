@@ -13,7 +13,7 @@ import type { ConfigMap, Pod } from '../../lib/api/persisted.ts'
 import { coalesceReads, listAll } from '../../lib/client/index.ts'
 import { Semaphore } from '../../lib/platform/async/semaphore.ts'
 import type { ReadClient } from '../framework/read-client.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ReconcileContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 
 const metadata = { namespace: 'kube-system', name: 'skedia-orphaned-owners' }
@@ -37,7 +37,7 @@ export class OrphanedOwners {
   }
 
   /** Refuses during an upgrade, while a controller-manager that ignores the record could take over. */
-  async add(context: ControllerContext, uid: string, unreadable: readonly string[]): Promise<void> {
+  async add(context: ReconcileContext, uid: string, unreadable: readonly string[]): Promise<void> {
     const older = (await listAll(this.#client.resource(pods, metadata.namespace))).items.find(ignoresRecord)
     if (older)
       throw serviceUnavailable(
@@ -46,11 +46,11 @@ export class OrphanedOwners {
     await this.#change(context, (uids) => [...uids, uid])
   }
 
-  remove(context: ControllerContext, done: ReadonlySet<string>): Promise<void> {
+  remove(context: ReconcileContext, done: ReadonlySet<string>): Promise<void> {
     return this.#change(context, (uids) => uids.filter((uid) => !done.has(uid)))
   }
 
-  #change(context: ControllerContext, edit: (uids: readonly string[]) => readonly string[]): Promise<void> {
+  #change(context: ReconcileContext, edit: (uids: readonly string[]) => readonly string[]): Promise<void> {
     return this.#writer.run(async () => {
       const stored = await this.#read()
       const uids = edit(Object.keys(stored?.data ?? {}))

@@ -7,11 +7,11 @@ import { configMaps } from '../../lib/api/core/config-map.ts'
 import { ApiError, isConflict, serviceUnavailable } from '../../lib/api/meta/status.ts'
 import { keyOf, objectKey } from '../../lib/client/index.ts'
 import { kindWaitMs, type Patience, resourceName } from '../framework/all-kinds.ts'
-import type { ControllerContext, ControllerSetup, ReconcileResult } from '../framework/controller.ts'
+import type { ReconcileContext, ControllerSetup, ReconcileResult } from '../framework/controller.ts'
 import { discoveryMs } from '../framework/discovered-kinds.ts'
 import type { Collector } from './collector.ts'
-import { type Identity, orphanFinalizer } from './graph.ts'
-import { warn } from './kind-resolver.ts'
+import { type ObjectIdentity, orphanFinalizer } from './graph.ts'
+import { recordWarning } from './kind-resolver.ts'
 import { isCommon, readLive } from './live-reads.ts'
 import { removeOwners } from './metadata-patches.ts'
 import { orphanedOwnersKey } from './orphaned-owners.ts'
@@ -23,7 +23,7 @@ const commonNames = new Set(commonKinds.map(resourceName))
 
 /** Removes the owner's reference from its dependents, then removes its orphan finalizer. */
 export async function orphan(
-  context: ControllerContext,
+  context: ReconcileContext,
   collector: Collector,
   uid: string,
 ): Promise<ReconcileResult | void> {
@@ -51,15 +51,15 @@ export async function orphan(
 }
 
 async function releaseDependents(
-  context: ControllerContext,
+  context: ReconcileContext,
   collector: Collector,
-  owner: Identity,
+  owner: ObjectIdentity,
 ): Promise<void> {
   // Reports that the dependents are unknown. As in Kubernetes, a refused write to one gets no Event.
   const reportUnknown = (error: unknown): never => {
     if (error instanceof ApiError && !isConflict(error)) {
       const message = `the deletion waits until its dependents can be orphaned: ${error.message}`
-      warn(context, owner, 'DependentsUnknown', message)
+      recordWarning(context, owner, 'DependentsUnknown', message)
     }
     throw error
   }
@@ -74,9 +74,9 @@ async function releaseDependents(
 }
 
 async function release(
-  context: ControllerContext,
+  context: ReconcileContext,
   { resolver }: Collector,
-  dependent: Identity,
+  dependent: ObjectIdentity,
   ownerUids: readonly string[],
 ): Promise<void> {
   const kind = await resolver.resolve(dependent, dependent.uid)
@@ -88,7 +88,7 @@ async function release(
 /** Finishes the orphaning of the recorded owners once every kind can be read, and then forgets them. */
 export function followOrphanedOwners(setup: ControllerSetup, collector: Collector): void {
   const { kinds, orphaned, graph, resolver } = collector
-  const reconcile = async (context: ControllerContext): Promise<ReconcileResult | void> => {
+  const reconcile = async (context: ReconcileContext): Promise<ReconcileResult | void> => {
     // Wait without any request, because an API can be unavailable for months.
     if (kinds.hasOutage) return { requeueAfterMs: discoveryMs }
     const uids = await orphaned.list()

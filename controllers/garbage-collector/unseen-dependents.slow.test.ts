@@ -1,7 +1,7 @@
 import t from 'tap'
 import { customResourceDefinitions } from '../../lib/api/apiextensions/custom-resource-definition.ts'
 import { apiServices } from '../../lib/api/apiregistration/api-service.ts'
-import { catalog } from '../../lib/api/catalog.ts'
+import { kindCatalog } from '../../lib/api/catalog.ts'
 import { configMaps } from '../../lib/api/core/config-map.ts'
 import { namespaces } from '../../lib/api/core/namespace.ts'
 import { pods } from '../../lib/api/core/pod.ts'
@@ -23,7 +23,7 @@ async function started(managers = 1, controller = 'garbage-collector-controller'
 }
 
 function define({ api }: ClusterWorld): void {
-  api.kinds = [...catalog, widgets]
+  api.kinds = [...kindCatalog, widgets]
   const status = { conditions: [{ type: 'Established', status: 'True' }] }
   api.set(customResourceDefinitions, { ...widgetDefinition, status })
 }
@@ -265,7 +265,7 @@ t.test('an owner whose version is not served counts as deleted only once its CRD
   const owner = put(world, widgets, 'owner')
   put(world, maps, 'child', owner, put(world, maps, 'other'))
   await world.run(3000)
-  world.api.kinds = catalog
+  world.api.kinds = kindCatalog
   world.api.remove(maps, 'default', 'other')
   await world.run(40_000)
   t.equal(world.api.all(maps).length, 1)
@@ -292,7 +292,7 @@ t.test('a namespace is not finalized while discovery omits an extension server',
   await world.run(5000)
   t.match(world.api.get(namespaces, undefined, 'default')?.status.conditions, [{ reason: 'DiscoveryFailed' }])
   t.same(waitsOf(world), ['the deletion of namespace default waits for the API example.com/v1'])
-  world.api.kinds = [...catalog, widgets]
+  world.api.kinds = [...kindCatalog, widgets]
   await world.until(() => !world.api.get(namespaces, undefined, 'default'), 'the deletion')
   t.same(world.api.all(widgets), [])
 })

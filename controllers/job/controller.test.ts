@@ -3,14 +3,14 @@ import { jobs } from '../../lib/api/batch/job.ts'
 import { pods } from '../../lib/api/core/pod.ts'
 import { ApiError, invalid } from '../../lib/api/meta/status.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-import { podOf } from '../testing/objects.ts'
+import { testPod } from '../testing/objects.ts'
 
 void t.test(
   'the tracking finalizer is removed from an orphaned pod every time that it is added',
   async (t) => {
     const world = await ClusterWorld.start(1n, { controllers: ['job-controller'] })
     const { api } = world
-    api.set(pods, { ...podOf({ name: 'a' }), metadata: { name: 'a', namespace: 'default' } })
+    api.set(pods, { ...testPod({ name: 'a' }), metadata: { name: 'a', namespace: 'default' } })
     const finalizers = ['batch.kubernetes.io/job-tracking']
     // In some rounds, the watch event arrives before the patch response.
     for (let round = 0; round < 20; round += 1) {
@@ -30,7 +30,7 @@ void t.test('the removal of a finalizer is repeated after an admission policy ha
   })
   api.intercept = ({ method }) => (method === 'PATCH' ? { type: 'refuse', error: denial } : undefined)
   const finalizers = ['batch.kubernetes.io/job-tracking']
-  api.set(pods, { ...podOf({ name: 'a' }), metadata: { name: 'a', namespace: 'default', finalizers } })
+  api.set(pods, { ...testPod({ name: 'a' }), metadata: { name: 'a', namespace: 'default', finalizers } })
   await world.run(5_000)
   t.same(api.get(pods, 'default', 'a')?.metadata.finalizers, finalizers)
   api.intercept = () => undefined

@@ -11,8 +11,8 @@ import type { Job, Pod } from '../../lib/api/persisted.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { addOwnerIndexes, adoptAndRelease } from '../framework/adoption.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
-import { refusalOf, throwIfFailed } from '../framework/errors.ts'
+import type { ControllerDefinition, ReconcileContext, ReconcileResult } from '../framework/controller.ts'
+import { catchRejection, throwIfFailed } from '../framework/errors.ts'
 import { createPods, deletePods, uncertainWaitMs } from '../framework/pod-control.ts'
 import { existence } from '../framework/reads.ts'
 import { isSameStatus } from '../framework/status.ts'
@@ -22,7 +22,7 @@ import { isFinished, type JobPlan, planJob, recentFailuresMs } from './plan.ts'
 
 const component = 'job-controller'
 
-export const jobController: Controller = {
+export const jobController: ControllerDefinition = {
   name: component,
   start: (setup) => {
     addOwnerIndexes(setup.watch(podResource))
@@ -40,7 +40,7 @@ export const jobController: Controller = {
 }
 
 /** Removes the finalizer from a pod whose Job is gone, which could otherwise never be deleted. */
-async function releaseIfOrphaned(context: ControllerContext, pod: Pod): Promise<void> {
+async function releaseIfOrphaned(context: ReconcileContext, pod: Pod): Promise<void> {
   const owner = controllerOf(pod)
   const job = owner && context.read(jobs).only(existence).get(pod.metadata.namespace, owner.name)
   if (job && job.metadata.uid === owner?.uid) return
@@ -51,7 +51,7 @@ async function releaseIfOrphaned(context: ControllerContext, pod: Pod): Promise<
 /** See `ObservedJob.failuresMs`. */
 const noFailures = (): { failuresMs: ReadonlyMap<string, number> } => ({ failuresMs: new Map() })
 
-async function reconcile(context: ControllerContext, job: Job): Promise<ReconcileResult | void> {
+async function reconcile(context: ReconcileContext, job: Job): Promise<ReconcileResult | void> {
   const pods = await adoptAndRelease(context, {
     owner: job,
     ownerResource: jobs,
@@ -79,13 +79,13 @@ async function reconcile(context: ControllerContext, job: Job): Promise<Reconcil
   return { requeueAfterMs: waitMs ?? plan.requeueAfterMs }
 }
 
-async function execute(context: ControllerContext, job: Job, plan: JobPlan): Promise<void> {
+async function execute(context: ReconcileContext, job: Job, plan: JobPlan): Promise<void> {
   // The removal of its finalizer gives a pod a new version, which its deletion must name.
   const released = new Map<Pod, Pod | undefined>()
   const releaseAll = async (pods: readonly Pod[]): Promise<void> => {
     for (const pod of pods) if (!released.has(pod)) released.set(pod, await release(context, pod))
   }
-  const refusal = await refusalOf(writeStatus(context, job, plan).then(() => releaseAll(plan.release)))
+  const refusal = await catchRejection(writeStatus(context, job, plan).then(() => releaseAll(plan.release)))
   await releaseAll(plan.discard)
   const gone = [...plan.discard, ...plan.end]
     .map((pod) => (released.has(pod) ? released.get(pod) : pod))
@@ -96,7 +96,7 @@ async function execute(context: ControllerContext, job: Job, plan: JobPlan): Pro
   throwIfFailed(deleteError ?? (await createPods(context, owner, pods)) ?? refusal)
 }
 
-async function writeStatus(context: ControllerContext, job: Job, { status, event }: JobPlan): Promise<void> {
+async function writeStatus(context: ReconcileContext, job: Job, { status, event }: JobPlan): Promise<void> {
   const recorder = context.recorder(component)
   if (!isSameStatus(status, job.status)) await context.updateStatus(jobs, { ...job, status })
   if (event?.reason === 'Completed' && (status.succeeded ?? 0) > (job.spec.completions ?? Infinity)) {
@@ -107,6 +107,6 @@ async function writeStatus(context: ControllerContext, job: Job, { status, event
 }
 
 /** Removes the tracking finalizer, and returns the new version. Undefined if the pod is gone. */
-function release(context: ControllerContext, pod: Pod): Promise<Pod | undefined> {
+function release(context: ReconcileContext, pod: Pod): Promise<Pod | undefined> {
   return context.removeFinalizer(podResource, pod, trackingFinalizer)
 }

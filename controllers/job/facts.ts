@@ -46,7 +46,7 @@ export interface JobFacts {
   readonly predecessors: ReadonlyMap<number, Pod>
 }
 
-export const uidOf = (pod: Pod) => pod.metadata.uid
+export const podUidOf = (pod: Pod) => pod.metadata.uid
 
 /** Whether the pod has a valid completion index. Always true for a NonIndexed Job. */
 export function hasValidIndex(job: Job, pod: Pod): boolean {
@@ -62,7 +62,7 @@ export function factsOf({ job, pods }: ObservedJob): JobFacts {
     ...(status.uncountedTerminatedPods?.succeeded ?? []),
     ...(status.uncountedTerminatedPods?.failed ?? []),
   ])
-  const fresh = tracked.filter((pod) => !recorded.has(uidOf(pod)) && hasValidIndex(job, pod))
+  const fresh = tracked.filter((pod) => !recorded.has(podUidOf(pod)) && hasValidIndex(job, pod))
   const freshFailed = fresh.filter((pod) => !isSucceeded(pod) && isFailed(pod, job))
   const succeededIndexes = succeededOf(job, tracked)
   const succeeded = isIndexed(job)

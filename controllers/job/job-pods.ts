@@ -1,7 +1,7 @@
 /** Builds a Job's pods and reads their state. */
 import { jobs } from '../../lib/api/batch/job.ts'
 import { isPodTerminal, isPodTerminating, podCondition } from '../../lib/api/core/pod-conditions.ts'
-import { parseTime } from '../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../lib/api/meta/time.ts'
 import type { Job, Pod, Unsaved } from '../../lib/api/persisted.ts'
 import type { Container, PodSpec } from '../../lib/api/types.ts'
 import { podFromTemplate } from '../framework/pod-control.ts'
@@ -58,15 +58,15 @@ export function finishedMs(pod: Pod): number {
     ...(status.containerStatuses ?? []),
     ...(status.initContainerStatuses ?? []).filter(({ name }) => sidecars.includes(name)),
   ]
-  const ends = containers.map(({ state }) => parseTime(state?.terminated?.finishedAt))
+  const ends = containers.map(({ state }) => parseApiTime(state?.terminated?.finishedAt))
   const known = ends.filter((ms) => ms !== undefined)
   if (known.length > 0 && known.length === ends.length) return Math.max(...known)
   const ready = podCondition(pod, 'Ready')
-  const unreadyMs = ready?.status === 'False' ? parseTime(ready.lastTransitionTime) : undefined
+  const unreadyMs = ready?.status === 'False' ? parseApiTime(ready.lastTransitionTime) : undefined
   if (unreadyMs !== undefined) return unreadyMs
-  const deletedMs = parseTime(metadata.deletionTimestamp)
+  const deletedMs = parseApiTime(metadata.deletionTimestamp)
   if (deletedMs !== undefined) return deletedMs - (metadata.deletionGracePeriodSeconds ?? 0) * 1000
-  return parseTime(metadata.creationTimestamp) ?? 0
+  return parseApiTime(metadata.creationTimestamp) ?? 0
 }
 
 /**

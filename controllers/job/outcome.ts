@@ -4,7 +4,7 @@
  * Source: Kubernetes pkg/controller/job/job_controller.go (syncJob).
  */
 import { findCondition } from '../../lib/api/meta/conditions.ts'
-import { formatTime, parseTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime, parseApiTime } from '../../lib/api/meta/time.ts'
 import type { Job } from '../../lib/api/persisted.ts'
 import type { JobFacts, ObservedJob } from './facts.ts'
 import { failureActionOf } from './failure-policy.ts'
@@ -18,7 +18,7 @@ export interface JobOutcome {
   readonly message: string
 }
 
-export function outcomeOf(observed: ObservedJob, facts: JobFacts): JobOutcome | undefined {
+export function jobOutcomeOf(observed: ObservedJob, facts: JobFacts): JobOutcome | undefined {
   const { job } = observed
   return announced(job) ?? failureOf(observed, facts) ?? indexFailureOf(job, facts) ?? successOf(job, facts)
 }
@@ -42,7 +42,7 @@ function failureOf({ job, pods, nowMs }: ObservedJob, facts: JobFacts): JobOutco
   }
   if (isPastBackoffLimit(job, facts))
     return failed('BackoffLimitExceeded', 'Job has reached the specified backoff limit')
-  const deadlineMs = deadlineOf({ ...job, status: { startTime: formatTime(nowMs), ...job.status } })
+  const deadlineMs = deadlineOf({ ...job, status: { startTime: formatApiTime(nowMs), ...job.status } })
   return deadlineMs !== undefined && nowMs >= deadlineMs
     ? failed('DeadlineExceeded', 'Job was active longer than specified deadline')
     : undefined
@@ -62,7 +62,7 @@ function isPastBackoffLimit(job: Job, { failed: failures, active }: JobFacts): b
 /** When `activeDeadlineSeconds` expires; undefined if it is unset or the Job is not running. */
 export function deadlineOf({ spec, status }: Job): number | undefined {
   const seconds = spec.activeDeadlineSeconds
-  const startMs = parseTime(status.startTime)
+  const startMs = parseApiTime(status.startTime)
   if (seconds === undefined || seconds === null || startMs === undefined || spec.suspend) return undefined
   return startMs + seconds * 1000
 }

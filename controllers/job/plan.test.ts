@@ -7,7 +7,7 @@ import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.t
 import type { JobSpec } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
-import { epochMs, podOf } from '../testing/objects.ts'
+import { epochMs, testPod } from '../testing/objects.ts'
 import { newJobPod, trackingFinalizer } from './job-pods.ts'
 import { isFinished, planJob } from './plan.ts'
 
@@ -27,8 +27,8 @@ function jobOf(spec: Partial<JobSpec>, status: Job['status'] = {}): Job {
   })
 }
 
-const podAt = (name: string, phase: string, more: Partial<Parameters<typeof podOf>[0]> = {}) =>
-  podOf({
+const podAt = (name: string, phase: string, more: Partial<Parameters<typeof testPod>[0]> = {}) =>
+  testPod({
     name,
     phase,
     finalizers: [trackingFinalizer],

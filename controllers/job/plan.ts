@@ -15,12 +15,12 @@
 import { backoffMs } from '../../lib/platform/timeouts/liveness.ts'
 import { isPodReady, isPodTerminating } from '../../lib/api/core/pod-conditions.ts'
 import { findCondition, isConditionTrue } from '../../lib/api/meta/conditions.ts'
-import { formatTime, parseTime, remainingWaitMs } from '../../lib/api/meta/time.ts'
+import { formatApiTime, parseApiTime, remainingWaitMs } from '../../lib/api/meta/time.ts'
 import type { Job, Pod } from '../../lib/api/persisted.ts'
 import type { JobCondition, JobStatus } from '../../lib/api/types.ts'
 import { rankForDeletion } from '../framework/pod-ranking.ts'
 import { podBurstMax } from '../framework/pod-control.ts'
-import { factsOf, hasValidIndex, type JobFacts, type ObservedJob, uidOf } from './facts.ts'
+import { factsOf, hasValidIndex, type JobFacts, type ObservedJob, podUidOf } from './facts.ts'
 import { failureActionOf } from './failure-policy.ts'
 import { failureAnnotations, failuresBefore, hasLimitPerIndex } from './index-failures.ts'
 import { formatIndexes } from './indexes.ts'
@@ -33,7 +33,7 @@ import {
   isTracked,
   replacesOnlyFailed,
 } from './job-pods.ts'
-import { deadlineOf, hasEnoughSuccesses, type JobOutcome, outcomeOf } from './outcome.ts'
+import { deadlineOf, hasEnoughSuccesses, type JobOutcome, jobOutcomeOf } from './outcome.ts'
 
 /** A pod to create. Only an Indexed Job's pods have an index. */
 export interface WantedPod {
@@ -74,7 +74,7 @@ export function planJob(observed: ObservedJob): JobPlan {
     return { status: job.status, release: pods.filter(isTracked), discard: [], end: [], create: [] }
   }
   const facts = factsOf(observed)
-  const outcome = outcomeOf(observed, facts)
+  const outcome = jobOutcomeOf(observed, facts)
   const counted = countPods(observed, facts, outcome)
   return outcome ? conclude(observed, facts, { outcome, counted }) : manage(observed, facts, counted)
 }
@@ -90,7 +90,7 @@ interface Counted {
 function countPods(observed: ObservedJob, facts: JobFacts, outcome: JobOutcome | undefined): Counted {
   const { job, nowMs } = observed
   const status = job.status
-  const trackedUids = new Set(facts.tracked.map(uidOf))
+  const trackedUids = new Set(facts.tracked.map(podUidOf))
   const split = (uids: readonly string[] = []) => {
     const on = uids.filter((uid) => trackedUids.has(uid))
     return { on, offCount: uids.length - on.length }
@@ -98,7 +98,7 @@ function countPods(observed: ObservedJob, facts: JobFacts, outcome: JobOutcome |
   const succeeded = split(status.uncountedTerminatedPods?.succeeded)
   const failed = split(status.uncountedTerminatedPods?.failed)
   const known = new Set([...succeeded.on, ...failed.on])
-  const due = facts.tracked.filter((pod) => !known.has(uidOf(pod)) && isDue(job, pod, facts, outcome))
+  const due = facts.tracked.filter((pod) => !known.has(podUidOf(pod)) && isDue(job, pod, facts, outcome))
   const taken = due.slice(0, Math.max(uncountedMax - known.size, 0))
   const isFailure = outcome?.target === 'FailureTarget'
   const failedNow = taken.filter(
@@ -110,10 +110,10 @@ function countPods(observed: ObservedJob, facts: JobFacts, outcome: JobOutcome |
   )
   const succeededNow = isIndexed(job) ? [] : taken.filter(isSucceeded)
   const uncounted = {
-    succeeded: [...succeeded.on, ...succeededNow.map(uidOf)],
-    failed: [...failed.on, ...failedNow.map(uidOf)],
+    succeeded: [...succeeded.on, ...succeededNow.map(podUidOf)],
+    failed: [...failed.on, ...failedNow.map(podUidOf)],
   }
-  const released = new Set([...known, ...taken.map(uidOf)])
+  const released = new Set([...known, ...taken.map(podUidOf)])
   const { active, ending } = facts
   return {
     status: {
@@ -128,9 +128,9 @@ function countPods(observed: ObservedJob, facts: JobFacts, outcome: JobOutcome |
         ...(uncounted.succeeded.length > 0 ? { succeeded: uncounted.succeeded } : {}),
         ...(uncounted.failed.length > 0 ? { failed: uncounted.failed } : {}),
       },
-      startTime: status.startTime ?? (job.spec.suspend ? undefined : formatTime(nowMs)),
+      startTime: status.startTime ?? (job.spec.suspend ? undefined : formatApiTime(nowMs)),
     },
-    release: facts.tracked.filter((pod) => released.has(uidOf(pod))),
+    release: facts.tracked.filter((pod) => released.has(podUidOf(pod))),
     isSettled: released.size === 0 && due.length === taken.length,
   }
 }
@@ -169,7 +169,7 @@ function conclude(
   const type = isFailure ? 'Failed' : 'Complete'
   const status = withCondition(announced, { type, status: 'True', reason, message }, observed)
   // The API refuses a completion before the start, which a clock that was set back would give.
-  const completionTime = formatTime(Math.max(nowMs, parseTime(status.startTime) ?? 0))
+  const completionTime = formatApiTime(Math.max(nowMs, parseApiTime(status.startTime) ?? 0))
   return {
     ...base,
     end: [],
@@ -187,7 +187,7 @@ function withCondition(
 ): JobStatus {
   const known = findCondition(status.conditions, next.type)
   if (known?.status === next.status) return status
-  const now = formatTime(nowMs)
+  const now = formatApiTime(nowMs)
   const { type, reason, message } = next
   const condition = {
     type,
@@ -225,7 +225,7 @@ function manage(observed: ObservedJob, facts: JobFacts, counted: Counted): JobPl
   }
   const resumed = { type: 'Suspended', status: 'False', reason: 'JobResumed', message: 'Job resumed' }
   const status = wasSuspended
-    ? withCondition({ ...counted.status, startTime: formatTime(nowMs) }, resumed, observed)
+    ? withCondition({ ...counted.status, startTime: formatApiTime(nowMs) }, resumed, observed)
     : counted.status
   const deadlineMs = deadlineOf({ ...job, status })
   const plan: JobPlan = {
@@ -332,7 +332,7 @@ export function recentFailuresMs({
   const lastSuccessMs = Math.max(0, ...pods.filter(isSucceeded).map(finishedMs))
   const visible = pods
     .filter((pod) => isFailed(pod, job) && (isTracked(pod) || !isPodTerminating(pod)))
-    .map((pod) => [uidOf(pod), finishedMs(pod)] as const)
+    .map((pod) => [podUidOf(pod), finishedMs(pod)] as const)
   const recent = [...new Map([...visible, ...failuresMs])].filter(([, ms]) => ms > lastSuccessMs)
   return new Map(recent.sort(([, a], [, b]) => b - a).slice(0, failuresMax))
 }

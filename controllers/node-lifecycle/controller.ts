@@ -13,10 +13,10 @@ import type { Node, Pod } from '../../lib/api/persisted.ts'
 import { TokenBucket } from '../../lib/client/index.ts'
 import { livenessClock } from '../../lib/platform/clock.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import { byName } from '../framework/adoption.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
+import { byNameAndUid } from '../framework/adoption.ts'
+import type { ControllerDefinition, ReconcileContext } from '../framework/controller.ts'
 import type { ControllerRecorder } from '../framework/run.ts'
-import { refusalOf, throwIfFailed, unlessChanged } from '../framework/errors.ts'
+import { catchRejection, throwIfFailed, unlessChanged } from '../framework/errors.ts'
 import { isNodeReady } from '../framework/node-state.ts'
 import { nodeNameIndex, watchPodsByNode } from '../framework/pods-by-node.ts'
 import {
@@ -29,7 +29,7 @@ import {
   type NodeHealth,
   staleBetaLabels,
   unknownConditions,
-  zoneOf,
+  failureDomainOf,
   zoneState,
 } from './plan.ts'
 
@@ -52,7 +52,7 @@ interface Monitor {
   isAllDown: boolean
 }
 
-export const nodeLifecycleController: Controller = {
+export const nodeLifecycleController: ControllerDefinition = {
   name: 'node-lifecycle-controller',
   start: (setup) => {
     const monitor: Monitor = {
@@ -73,15 +73,16 @@ export const nodeLifecycleController: Controller = {
 }
 
 /** Checks all nodes, in name order. */
-async function monitorNodes(context: ControllerContext, monitor: Monitor): Promise<void> {
-  const nodes = context.read(nodeResource).list().toSorted(byName)
+async function monitorNodes(context: ReconcileContext, monitor: Monitor): Promise<void> {
+  const nodes = context.read(nodeResource).list().toSorted(byNameAndUid)
   forgetRemovedNodes(monitor, nodes)
   const unresponsive = nodes.filter((node) => !noteHeartbeat(context, monitor, node))
   // A node or pod whose writes are refused must not keep the others from being checked.
   let refusal: unknown
-  for (const node of unresponsive) refusal = (await refusalOf(markUnresponsive(context, node))) ?? refusal
+  for (const node of unresponsive)
+    refusal = (await catchRejection(markUnresponsive(context, node))) ?? refusal
   rateZones(context, monitor, nodes)
-  for (const node of nodes) refusal = (await refusalOf(syncTaints(context, monitor, node))) ?? refusal
+  for (const node of nodes) refusal = (await catchRejection(syncTaints(context, monitor, node))) ?? refusal
   throwIfFailed(refusal)
 }
 
@@ -96,7 +97,7 @@ function forgetRemovedNodes({ health, recorder }: Monitor, nodes: readonly Node[
 }
 
 /** Returns false if the node's grace period has expired. */
-function noteHeartbeat(context: ControllerContext, { health, recorder }: Monitor, node: Node): boolean {
+function noteHeartbeat(context: ReconcileContext, { health, recorder }: Monitor, node: Node): boolean {
   const { name, uid } = node.metadata
   const { clock } = context.platform
   const monotonicMs = livenessClock(clock).monotonicMs()
@@ -111,7 +112,7 @@ function noteHeartbeat(context: ControllerContext, { health, recorder }: Monitor
   return !isUnresponsive(node, next, monotonicMs, limits)
 }
 
-async function markUnresponsive(context: ControllerContext, node: Node): Promise<void> {
+async function markUnresponsive(context: ReconcileContext, node: Node): Promise<void> {
   const { name } = node.metadata
   const conditions = unknownConditions(node, context.now())
   const isMarked = conditions === node.status.conditions
@@ -128,7 +129,7 @@ async function markUnresponsive(context: ControllerContext, node: Node): Promise
 }
 
 /** The kubelet cannot report its pods as not ready, so this does it to remove them from Services. */
-async function markNotReady(context: ControllerContext, pod: Pod): Promise<void> {
+async function markNotReady(context: ReconcileContext, pod: Pod): Promise<void> {
   const ready = { ...podCondition(pod, 'Ready'), type: 'Ready', status: 'False' }
   const conditions = setCondition(pod.status.conditions, ready, context.now())
   if (await context.setFields(podResource, pod, { status: { conditions } }))
@@ -136,13 +137,13 @@ async function markNotReady(context: ControllerContext, pod: Pod): Promise<void>
 }
 
 /** Sets each zone's eviction rate from its fraction of unhealthy nodes. */
-function rateZones(context: ControllerContext, monitor: Monitor, nodes: readonly Node[]): void {
+function rateZones(context: ReconcileContext, monitor: Monitor, nodes: readonly Node[]): void {
   const { zones, health } = monitor
   const byZone = new Map<string, Node[]>()
   for (const node of nodes) {
-    const members = byZone.get(zoneOf(node))
+    const members = byZone.get(failureDomainOf(node))
     if (members) members.push(node)
-    else byZone.set(zoneOf(node), [node])
+    else byZone.set(failureDomainOf(node), [node])
   }
   const states = [...byZone].map(([zone, members]) => ({ zone, members, state: zoneState(members) }))
   const wasAllDown = monitor.isAllDown
@@ -159,7 +160,7 @@ function rateZones(context: ControllerContext, monitor: Monitor, nodes: readonly
 }
 
 async function syncTaints(
-  context: ControllerContext,
+  context: ReconcileContext,
   { zones, isAllDown }: Monitor,
   node: Node,
 ): Promise<void> {
@@ -174,7 +175,8 @@ async function syncTaints(
   if (!withTaint(desired)) return
   // A node's first NoExecute taint is subject to the zone's rate limit.
   const isFirst = desired !== undefined && currentNoExecute(node) === undefined
-  const isDue = !isFirst || (await context.irreversibly(() => zones.get(zoneOf(node))?.bucket.tryTake()))
+  const isDue =
+    !isFirst || (await context.irreversibly(() => zones.get(failureDomainOf(node))?.bucket.tryTake()))
   const next = withTaint(isDue ? desired : undefined)
   if (next) await unlessChanged(context.update(nodeResource, next))
 }

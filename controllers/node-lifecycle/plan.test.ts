@@ -1,6 +1,6 @@
 import t from 'tap'
 import { namespacedMeta } from '../../lib/api/testing/persisted-meta.ts'
-import { epochMs, nodeOf } from '../testing/objects.ts'
+import { epochMs, testNode } from '../testing/objects.ts'
 import {
   desiredNoExecute,
   evictionRate,
@@ -23,7 +23,7 @@ const lease = (renewTime: string) => ({
 })
 
 t.test('only a changed Lease counts as a heartbeat', (t) => {
-  const node = nodeOf('n1')
+  const node = testNode('n1')
   const first = nextHealth(undefined, { node, lease: lease('a'), monotonicMs: 0 })
   const same = nextHealth(first, { node, lease: lease('a'), monotonicMs: 30_000 })
   t.equal(same.seenMs, 0)
@@ -39,7 +39,7 @@ t.test('only a changed Lease counts as a heartbeat', (t) => {
 })
 
 t.test('the conditions of an unresponsive node are set to Unknown once', (t) => {
-  const node = nodeOf('n1')
+  const node = testNode('n1')
   const conditions = unknownConditions(node, now)
   t.match(
     conditions.find(({ type }) => type === 'Ready'),
@@ -57,7 +57,7 @@ t.test('the conditions of an unresponsive node are set to Unknown once', (t) => 
 
 t.test('condition taints track the conditions, and other taints are preserved', (t) => {
   const foreign = { key: 'team', value: 'a', effect: 'NoSchedule' }
-  const node = nodeOf('n1', { ready: 'Unknown', taints: { unschedulable: true, taints: [foreign] } })
+  const node = testNode('n1', { ready: 'Unknown', taints: { unschedulable: true, taints: [foreign] } })
   const taints = nextTaints(node, { noExecute: unreachableTaint, now })
   t.same(
     taints.map(({ key, effect }) => `${key}:${effect}`),
@@ -70,15 +70,15 @@ t.test('condition taints track the conditions, and other taints are preserved', 
   )
   const tainted = { ...node, spec: { ...node.spec, taints } }
   t.equal(nextTaints(tainted, { noExecute: unreachableTaint, now }), taints)
-  const healed = { ...nodeOf('n1'), spec: { taints } }
+  const healed = { ...testNode('n1'), spec: { taints } }
   t.same(nextTaints(healed, { noExecute: undefined, now }), [foreign])
   t.end()
 })
 
 t.test('full and partial zone disruption are distinguished', (t) => {
   const zone = (down: number, up: number) => [
-    ...Array.from({ length: down }, (_, index) => nodeOf(`d${index}`, { ready: 'Unknown' })),
-    ...Array.from({ length: up }, (_, index) => nodeOf(`u${index}`)),
+    ...Array.from({ length: down }, (_, index) => testNode(`d${index}`, { ready: 'Unknown' })),
+    ...Array.from({ length: up }, (_, index) => testNode(`u${index}`)),
   ]
   t.equal(zoneState(zone(0, 3)), 'Normal')
   t.equal(zoneState(zone(2, 1)), 'Normal')

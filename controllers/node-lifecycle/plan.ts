@@ -163,7 +163,7 @@ export function evictionRate(state: ZoneState, nodeCount: number): number {
 }
 
 /** The node's failure domain: `region:zone`. */
-export function zoneOf(node: Node): string {
+export function failureDomainOf(node: Node): string {
   const labels = node.metadata.labels ?? {}
   return `${labels['topology.kubernetes.io/region'] ?? ''}:${labels['topology.kubernetes.io/zone'] ?? ''}`
 }

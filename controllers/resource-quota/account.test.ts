@@ -3,15 +3,15 @@ import t from 'tap'
 import type { ResourceQuota, Unsaved } from '../../lib/api/persisted.ts'
 import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
-import { epochMs, podOf } from '../testing/objects.ts'
+import { epochMs, testPod } from '../testing/objects.ts'
 import { type CountedObject, QuotaAccount } from './account.ts'
 import { settleMs } from './lost-charges.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 
 const subject = { group: '', resource: 'pods' }
-const podNamed = (name: string, more: Partial<Parameters<typeof podOf>[0]> = {}): CountedObject => ({
+const podNamed = (name: string, more: Partial<Parameters<typeof testPod>[0]> = {}): CountedObject => ({
   subject,
-  object: { ...podOf({ name, ...more }) },
+  object: { ...testPod({ name, ...more }) },
 })
 
 function quotaWith(used: string | undefined): ResourceQuota {
@@ -127,9 +127,13 @@ class Model {
 
   #put(name: string, chargedMs: number): void {
     this.version += 1
-    const pod = podOf({ name })
+    const pod = testPod({ name })
     const resourceVersion = String(this.version)
-    const metadata = { ...pod.metadata, resourceVersion, creationTimestamp: formatTime(epochMs + chargedMs) }
+    const metadata = {
+      ...pod.metadata,
+      resourceVersion,
+      creationTimestamp: formatApiTime(epochMs + chargedMs),
+    }
     const object = { subject, object: { ...pod, metadata } }
     this.stored.set(name, object)
     this.news.push(() => {

@@ -26,7 +26,7 @@ import {
   tryParseQuantity,
   zeroQuantity,
 } from '../../lib/api/meta/quantity.ts'
-import { parseTime } from '../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../lib/api/meta/time.ts'
 import type { Persisted, ResourceQuota } from '../../lib/api/persisted.ts'
 import type { ResourceQuotaStatus } from '../../lib/api/types.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
@@ -59,7 +59,7 @@ function surplusOf(more: Resources, less: Resources): Resources {
 }
 
 /** What the caches show, at one revision that is current. */
-export interface Inventory {
+export interface QuotaInventory {
   readonly quota: ResourceQuota
   readonly objects: readonly CountedObject[]
   /** Whether `objects` has every object that uses this resource. If not, its usage stays as it is. */
@@ -105,7 +105,7 @@ export class QuotaAccount {
     const usedAfter = usedBy(quota, after ? [after] : [], beforeAnyEndMs)
     const usage = surplusOf(usedAfter, usedBefore)
     if (after && usage.size > 0) {
-      const createdMs = parseTime(after.object.metadata.creationTimestamp) ?? 0
+      const createdMs = parseApiTime(after.object.metadata.creationTimestamp) ?? 0
       this.#lost.noteArrival({ usage, revision: revisionOf(after.object), createdMs })
     }
     const freed = surplusOf(usedBefore, usedAfter)
@@ -113,7 +113,7 @@ export class QuotaAccount {
     return freed.size > 0
   }
 
-  plan({ quota, objects, isCounted, wallMs, monotonicMs }: Inventory): AccountPlan {
+  plan({ quota, objects, isCounted, wallMs, monotonicMs }: QuotaInventory): AccountPlan {
     for (const pod of overduePods(objects, wallMs)) {
       if (this.#released.has(uidOf(pod))) continue
       this.#credit = addResources(this.#credit, usedBy(quota, [pod], beforeAnyEndMs))

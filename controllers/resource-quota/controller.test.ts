@@ -5,7 +5,7 @@ import { resourceQuotas } from '../../lib/api/core/resource-quota.ts'
 import { forbidden } from '../../lib/api/meta/status.ts'
 import type { ResourceQuota } from '../../lib/api/types.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-import { deploymentOf, podOf } from '../testing/objects.ts'
+import { deploymentOf, testPod } from '../testing/objects.ts'
 
 const quota: ResourceQuota = {
   apiVersion: 'v1',
@@ -18,8 +18,8 @@ t.test('the status tracks creations and deletions, and an unused charge is refun
   const world = await ClusterWorld.start(1n, { controllers: ['resourcequota-controller'] })
   const { api } = world
   const add = (name: string) => {
-    const { uid: _, resourceVersion: __, ...metadata } = podOf({ name }).metadata
-    api.set(pods, { ...podOf({ name }), metadata })
+    const { uid: _, resourceVersion: __, ...metadata } = testPod({ name }).metadata
+    api.set(pods, { ...testPod({ name }), metadata })
   }
   add('a')
   add('b')

@@ -2,18 +2,18 @@
  * Maintains `status.used` of ResourceQuotas. `account.ts` explains why it does not simply recount.
  * Source: Kubernetes pkg/controller/resourcequota.
  */
-import { catalog } from '../../lib/api/catalog.ts'
+import { kindCatalog } from '../../lib/api/catalog.ts'
 import { quotaSubjects } from '../../lib/api/core/quota/quota.ts'
-import { type QuotaSubject, subjectOf } from '../../lib/api/core/quota/usage.ts'
+import { type QuotaSubject, quotaSubjectOf } from '../../lib/api/core/quota/usage.ts'
 import { resourceQuotas } from '../../lib/api/core/resource-quota.ts'
 import type { KubeObject, Resource } from '../../lib/api/kind.ts'
 import { deepEqual, trusted } from '../../lib/api/meta/json.ts'
 import type { Persisted, ResourceQuota } from '../../lib/api/persisted.ts'
 import { type InformerHandler, keyOf } from '../../lib/client/index.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext, ReconcileResult } from '../framework/controller.ts'
 import { isUncertain } from '../framework/pod-control.ts'
-import { type LoadedView, nothing } from '../framework/reads.ts'
+import { type LoadedView, ignoreChanges } from '../framework/reads.ts'
 import { isSameStatus } from '../framework/status.ts'
 import { type AccountPlan, type CountedObject, QuotaAccount } from './account.ts'
 import { settleMs } from './lost-charges.ts'
@@ -41,7 +41,7 @@ interface Accounts {
  * Unlike other controllers, this one has handlers. A refund is the difference between two versions of an
  * object, and a reconcile for every change in a namespace would cost time in proportion to its size.
  */
-export const resourceQuotaController: Controller = {
+export const resourceQuotaController: ControllerDefinition = {
   name: 'resourcequota-controller',
   start: (setup) => {
     const records: Accounts['records'] = new Map()
@@ -69,7 +69,7 @@ export const resourceQuotaController: Controller = {
 }
 
 function builtInKind({ group, resource }: QuotaSubject): Resource | undefined {
-  return catalog.find(
+  return kindCatalog.find(
     (kind) => kind.group === group && kind.resource === resource && kind.verbs.includes('watch'),
   )
 }
@@ -98,7 +98,7 @@ function chargeHandler(
 }
 
 async function reconcile(
-  context: ControllerContext,
+  context: ReconcileContext,
   { records, follow }: Accounts,
   quota: ResourceQuota,
 ): Promise<ReconcileResult | void> {
@@ -112,10 +112,10 @@ async function reconcile(
     if (cache === 'not served') unserved.push(subject)
     if (typeof cache === 'string') continue
     counted.push(subject)
-    for (const object of cache.only(nothing).list(namespace)) objects.push({ subject, object })
+    for (const object of cache.only(ignoreChanges).list(namespace)) objects.push({ subject, object })
   }
   const isAmong = (subjects: readonly QuotaSubject[], resource: string): boolean =>
-    subjects.some((subject) => deepEqual(subject, subjectOf(resource)))
+    subjects.some((subject) => deepEqual(subject, quotaSubjectOf(resource)))
   // The account remembers each plan, so even one that changes nothing must not rest on stale caches.
   return await context.irreversibly(async () => {
     const wallMs = context.nowMs()
@@ -134,7 +134,7 @@ async function reconcile(
 }
 
 function readSubject(
-  context: ControllerContext,
+  context: ReconcileContext,
   subject: QuotaSubject,
   follow: Accounts['follow'],
 ): LoadedView<Persisted<KubeObject>> | 'not served' {
@@ -147,7 +147,7 @@ function readSubject(
 
 /** Writes the status with the planned resourceVersion, so a concurrent charge causes a conflict. */
 async function write(
-  context: ControllerContext,
+  context: ReconcileContext,
   { account, quota }: QuotaRecord,
   plan: AccountPlan,
 ): Promise<void> {

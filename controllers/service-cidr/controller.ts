@@ -7,12 +7,12 @@ import { services } from '../../lib/api/core/service.ts'
 import { setCondition } from '../../lib/api/meta/conditions.ts'
 import { isInBlock, parseIpAddress, parseIpBlock } from '../../lib/api/meta/ip-address.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
-import { parseTime } from '../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../lib/api/meta/time.ts'
 import { serviceCIDRs } from '../../lib/api/networking/service-cidr.ts'
 import type { Service, ServiceCIDR } from '../../lib/api/persisted.ts'
 import type { Condition } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext, ReconcileResult } from '../framework/controller.ts'
 import { publishAddresses } from './ip-addresses.ts'
 
 export const serviceCidrFinalizer = 'networking.k8s.io/service-cidr-finalizer'
@@ -47,7 +47,7 @@ function readiness({ metadata }: ServiceCIDR): Condition {
   return { ...base, status: 'True', reason: '', message: 'Kubernetes Service CIDR is ready' }
 }
 
-export const serviceCidrController: Controller = {
+export const serviceCidrController: ControllerDefinition = {
   name: 'service-cidr-controller',
   start: (setup) => {
     setup.reconcileEach(serviceCIDRs, { name: 'service-cidr', reconcile })
@@ -55,7 +55,7 @@ export const serviceCidrController: Controller = {
   },
 }
 
-async function reconcile(context: ControllerContext, range: ServiceCIDR): Promise<ReconcileResult | void> {
+async function reconcile(context: ReconcileContext, range: ServiceCIDR): Promise<ReconcileResult | void> {
   const { deletionTimestamp, finalizers = [] } = range.metadata
   const isHeld = finalizers.includes(serviceCidrFinalizer)
   if (deletionTimestamp === undefined && !isHeld) {
@@ -64,7 +64,7 @@ async function reconcile(context: ControllerContext, range: ServiceCIDR): Promis
     })
     return
   }
-  const leftMs = (parseTime(deletionTimestamp) ?? Infinity) + deletionGraceMs - context.nowMs()
+  const leftMs = (parseApiTime(deletionTimestamp) ?? Infinity) + deletionGraceMs - context.nowMs()
   if (
     leftMs <= 0 &&
     isHeld &&

@@ -7,8 +7,8 @@ import { parseIpAddress } from '../../lib/api/meta/ip-address.ts'
 import { ipAddresses, isOfService, serviceAllocatorLabels } from '../../lib/api/networking/ip-address.ts'
 import type { IPAddress, Service, Unsaved } from '../../lib/api/persisted.ts'
 import { keyOf, objectKey } from '../../lib/client/index.ts'
-import type { ControllerContext, ControllerSetup } from '../framework/controller.ts'
-import { createOnce } from '../framework/errors.ts'
+import type { ReconcileContext, ControllerSetup } from '../framework/controller.ts'
+import { ensureCreated } from '../framework/errors.ts'
 import { existence } from '../framework/reads.ts'
 
 const addressIndex = 'cluster-ip'
@@ -24,13 +24,13 @@ function addressesOf({ spec }: Service): readonly string[] {
   return (spec.clusterIPs ?? []).filter((text) => parseIpAddress(text) !== undefined)
 }
 
-async function reconcile(context: ControllerContext, name: string): Promise<void> {
+async function reconcile(context: ReconcileContext, name: string): Promise<void> {
   const [service] = context.read(services).only(existence).byIndex(addressIndex, name)
   const existing = context.read(ipAddresses).get(undefined, name)
   const parent = existing?.spec.parentRef
   const isCurrent = service && parent && keyOf(service) === objectKey(parent.namespace, parent.name)
   if (existing && !isCurrent && isOfService(existing)) await context.delete(ipAddresses, existing)
-  if (!existing && service) await createOnce(context.create(ipAddresses, ipAddressOf(name, service)))
+  if (!existing && service) await ensureCreated(context.create(ipAddresses, ipAddressOf(name, service)))
 }
 
 function ipAddressOf(address: string, { metadata: { namespace, name } }: Service): Unsaved<IPAddress> {

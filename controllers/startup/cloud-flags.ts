@@ -1,7 +1,7 @@
 /** kube-controller-manager's `--cloud-provider` and `--cloud-config`. */
 import { type Command, Option } from 'commander'
 import { cloudControllers, createLocalCloud } from '../cloud/index.ts'
-import type { Controller } from '../framework/controller.ts'
+import type { ControllerDefinition } from '../framework/controller.ts'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { readFlagFile } from '../../lib/component/flag-file.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
@@ -26,7 +26,7 @@ export function addCloudFlags(command: Command): Command {
 }
 
 /** The controllers of the selected provider. @throws CliError */
-export function cloudControllersFrom(platform: Platform, flags: CloudFlags): readonly Controller[] {
+export function cloudControllersFrom(platform: Platform, flags: CloudFlags): readonly ControllerDefinition[] {
   if (flags.cloudProvider === 'external') return []
   const path = flags.cloudConfig ?? ''
   const text = readFlagFile(platform.files, '--cloud-config', path)

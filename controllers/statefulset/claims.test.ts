@@ -6,7 +6,7 @@ import type { PersistentVolumeClaim, StatefulSet, Unsaved } from '../../lib/api/
 import { namespacedMeta, persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { StatefulSetPersistentVolumeClaimRetentionPolicy } from '../../lib/api/types.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-import { podOf } from '../testing/objects.ts'
+import { testPod } from '../testing/objects.ts'
 import { claimOf } from '../volumes/objects.fixture.ts'
 import { claimOwners, claimsFor } from './claims.ts'
 
@@ -44,7 +44,7 @@ t.test('a PVC is owned by nothing, by its StatefulSet, or by a pod that is being
       claim &&
       claimOwners(
         set,
-        podOf({ name: `db-${ordinal}` }),
+        testPod({ name: `db-${ordinal}` }),
         persisted<Unsaved<PersistentVolumeClaim>>(claim),
       ).map(({ kind }) => kind)
     )

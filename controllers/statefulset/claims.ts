@@ -15,7 +15,7 @@ import { controllerOf, ownerReferenceFor } from '../../lib/api/meta/owner.ts'
 import type { Named, PersistentVolumeClaim, Pod, StatefulSet, Unsaved } from '../../lib/api/persisted.ts'
 import type { OwnerReference } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { ControllerContext, ControllerSetup } from '../framework/controller.ts'
+import type { ReconcileContext, ControllerSetup } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import type { CacheView } from '../framework/reads.ts'
 import { reported } from './events.ts'
@@ -115,7 +115,7 @@ export function planClaimOwners(
 
 /** Must precede the deletion of pods. @throws ApiError, NetworkError */
 export async function writeClaimOwners(
-  context: ControllerContext,
+  context: ReconcileContext,
   set: StatefulSet,
   changes: readonly OwnerChange[],
 ): Promise<void> {
@@ -145,7 +145,7 @@ export function hasAllClaims(claims: Claims, set: StatefulSet, pod: Pod): boolea
   return claimsOf(claims, set, pod).length === (set.spec.volumeClaimTemplates ?? []).length
 }
 
-export function reportConflicts(context: ControllerContext, set: StatefulSet, owned: readonly Pod[]): void {
+export function reportConflicts(context: ReconcileContext, set: StatefulSet, owned: readonly Pod[]): void {
   if (!Object.values(set.spec.persistentVolumeClaimRetentionPolicy ?? {}).includes('Delete')) return
   for (const pod of owned.filter((each) => !isRunning(set, each))) {
     for (const claim of claimsOf(context.read(persistentVolumeClaims), set, pod)) {
@@ -157,7 +157,7 @@ export function reportConflicts(context: ControllerContext, set: StatefulSet, ow
 }
 
 /** Whether a previous pod still owns one of the ordinal's PVCs, which the garbage collector will delete. */
-export function hasStaleClaim(context: ControllerContext, set: StatefulSet, ordinal: number): boolean {
+export function hasStaleClaim(context: ReconcileContext, set: StatefulSet, ordinal: number): boolean {
   return claimsFor(set, ordinal).some(({ metadata: { namespace, name } }) =>
     context
       .read(persistentVolumeClaims)
@@ -168,7 +168,7 @@ export function hasStaleClaim(context: ControllerContext, set: StatefulSet, ordi
 
 /** Creates an ordinal's missing PVCs. @throws ClaimBeingDeleted if one is terminating */
 export async function ensureClaims(
-  context: ControllerContext,
+  context: ReconcileContext,
   set: StatefulSet,
   ordinal: number,
 ): Promise<void> {

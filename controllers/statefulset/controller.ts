@@ -10,14 +10,14 @@ import { pods as podResource } from '../../lib/api/core/pod.ts'
 import { labelSelectorFrom } from '../../lib/api/meta/selector.ts'
 import type { PersistentVolumeClaim, Pod, StatefulSet } from '../../lib/api/persisted.ts'
 import { addOwnerIndexes, adoptAndRelease, controllerIndex } from '../framework/adoption.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext, ReconcileResult } from '../framework/controller.ts'
 import { throwIfFailed } from '../framework/errors.ts'
 import type { CacheView } from '../framework/reads.ts'
 import { untilAvailableMs } from '../framework/pod-control.ts'
 import { deleteRevisions, revisionHashLabel, surplusRevisions, syncHistory } from '../framework/revisions.ts'
 import { alreadyExists, conflict } from '../../lib/api/meta/status.ts'
 import { slowStart } from '../framework/slow-start.ts'
-import { templateOf } from '../framework/template-patch.ts'
+import { revisionTemplateOf } from '../framework/template-patch.ts'
 import { isSameStatus } from '../framework/status.ts'
 import {
   ClaimBeingDeleted,
@@ -33,7 +33,7 @@ import { reported } from './events.ts'
 import { firstOrdinal, ordinalOf, podName, relabelled, statefulPod, wantedReplicas } from './identity.ts'
 import { planStatefulSet, type StatefulSetPlan } from './plan.ts'
 
-export const statefulSetController: Controller = {
+export const statefulSetController: ControllerDefinition = {
   name: 'statefulset-controller',
   start: (setup) => {
     addOwnerIndexes(setup.watch(podResource))
@@ -43,7 +43,7 @@ export const statefulSetController: Controller = {
   },
 }
 
-async function reconcile(context: ControllerContext, set: StatefulSet): Promise<ReconcileResult | void> {
+async function reconcile(context: ReconcileContext, set: StatefulSet): Promise<ReconcileResult | void> {
   const history = await syncHistory(context, statefulSets, set, { replicas: 0 })
   if (!history) return
   const pods = await adoptAndRelease(context, {
@@ -56,7 +56,7 @@ async function reconcile(context: ControllerContext, set: StatefulSet): Promise<
   if (!pods) return
   const update = { name: history.latest.metadata.name, template: set.spec.template }
   const before = history.known.find(({ metadata }) => metadata.name === set.status.currentRevision)
-  const current = before ? { name: before.metadata.name, template: templateOf(before) } : update
+  const current = before ? { name: before.metadata.name, template: revisionTemplateOf(before) } : update
   const plan = planStatefulSet({ set, pods, current, update, nowMs: context.nowMs() })
   const claims = context.read(persistentVolumeClaims)
   const owners = planClaimOwners(claims, set, pods)
@@ -79,7 +79,7 @@ async function reconcile(context: ControllerContext, set: StatefulSet): Promise<
   return { requeueAfterMs: untilAvailableMs(set.spec.minReadySeconds, { ready, available }) }
 }
 
-function revisionNamesInUse(context: ControllerContext, set: StatefulSet): readonly (string | undefined)[] {
+function revisionNamesInUse(context: ReconcileContext, set: StatefulSet): readonly (string | undefined)[] {
   const pods = context.read(podResource).byIndex(controllerIndex, set.metadata.uid)
   return pods.map(({ metadata }) => metadata.labels?.[revisionHashLabel])
 }
@@ -91,7 +91,7 @@ function needsRepair(claims: CacheView<PersistentVolumeClaim>, set: StatefulSet,
 }
 
 /** The desired ordinals come first, in batches. Scaling down and updating wait until none of them fails. */
-async function execute(context: ControllerContext, set: StatefulSet, plan: StatefulSetPlan): Promise<void> {
+async function execute(context: ReconcileContext, set: StatefulSet, plan: StatefulSetPlan): Promise<void> {
   const { namespace } = set.metadata
 
   const remove = (pod: Pod) =>

@@ -2,7 +2,7 @@
 import { isAlreadyExists, isConflict, isNotFound } from '../../lib/api/meta/status.ts'
 import type { StatefulSet } from '../../lib/api/persisted.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ReconcileContext } from '../framework/controller.ts'
 
 interface Write {
   readonly set: StatefulSet
@@ -14,7 +14,7 @@ interface Write {
 
 /** Runs a write and records an Event, unless the write has lost a race. @throws what must be retried */
 export async function reported(
-  context: ControllerContext,
+  context: ReconcileContext,
   { set, verb, pod, claim }: Write,
   write: () => Promise<unknown>,
 ): Promise<void> {

@@ -38,14 +38,18 @@ export function claimName(template: PersistentVolumeClaim, set: StatefulSet, ord
   return `${template.metadata.name ?? ''}-${podName(set, ordinal)}`
 }
 
-export interface Revision {
+export interface TemplateRevision {
   /** The ControllerRevision's name, which is the value of the pod's revision label. */
   readonly name: string
   readonly template: PodTemplateSpec | undefined
 }
 
 /** Builds the pod for an ordinal from a revision's template. */
-export function statefulPod(set: StatefulSet, ordinal: number, revision: Revision): Named<Unsaved<Pod>> {
+export function statefulPod(
+  set: StatefulSet,
+  ordinal: number,
+  revision: TemplateRevision,
+): Named<Unsaved<Pod>> {
   const name = podName(set, ordinal)
   const pod = podFromTemplate(revision.template, set, statefulSets)
   const { metadata } = pod

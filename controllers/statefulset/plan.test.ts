@@ -5,12 +5,12 @@ import type { Pod, StatefulSet, Unsaved } from '../../lib/api/persisted.ts'
 import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { StatefulSetSpec } from '../../lib/api/types.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
-import { epochMs, podOf } from '../testing/objects.ts'
+import { epochMs, testPod } from '../testing/objects.ts'
 import { claimsFor } from './claims.ts'
-import { ordinalOf, type Revision, statefulPod } from './identity.ts'
+import { ordinalOf, type TemplateRevision, statefulPod } from './identity.ts'
 import { planStatefulSet } from './plan.ts'
 
-const revision = (name: string): Revision => ({
+const revision = (name: string): TemplateRevision => ({
   name,
   template: { spec: { containers: [{ name: 'c', image: name }] } },
 })
@@ -45,7 +45,7 @@ class Model {
     this.pods = this.pods.filter(({ metadata }) => metadata.deletionTimestamp === undefined)
     this.pods = this.pods.map((pod) => {
       const isBroken = this.broken.has(pod.metadata.labels?.['controller-revision-hash'] ?? '')
-      return { ...pod, status: podOf({ name: 'x', ready: !isBroken }).status }
+      return { ...pod, status: testPod({ name: 'x', ready: !isBroken }).status }
     })
     const gone = new Set(plan.delete.map(({ metadata }) => metadata.name))
     this.gone.push(...plan.delete.map(({ metadata }) => metadata.name))
@@ -59,7 +59,7 @@ class Model {
       this.made.push(pod.metadata.name ?? '')
       if (this.pods.some(({ metadata }) => metadata.name === pod.metadata.name))
         throw new Error(`${pod.metadata.name} twice`)
-      const { status } = podOf({ name: 'x', phase: 'Pending' })
+      const { status } = testPod({ name: 'x', phase: 'Pending' })
       this.pods.push(
         persisted<Unsaved<Pod>>({
           ...pod,

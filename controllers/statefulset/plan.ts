@@ -20,21 +20,21 @@ import { resolveIntOrPercent } from '../../lib/api/meta/int-or-string.ts'
 import type { Pod, StatefulSet } from '../../lib/api/persisted.ts'
 import type { StatefulSetStatus } from '../../lib/api/types.ts'
 import { revisionHashLabel } from '../framework/revisions.ts'
-import { firstOrdinal, ordinalOf, type Revision, wantedReplicas } from './identity.ts'
+import { firstOrdinal, ordinalOf, type TemplateRevision, wantedReplicas } from './identity.ts'
 
 export interface ObservedStatefulSet {
   readonly set: StatefulSet
   /** The pods that the StatefulSet controls. */
   readonly pods: readonly Pod[]
   /** `currentRevision` and `updateRevision`. They are equal unless a rollout is in progress. */
-  readonly current: Revision
-  readonly update: Revision
+  readonly current: TemplateRevision
+  readonly update: TemplateRevision
   readonly nowMs: number
 }
 
 export interface StatefulSetPlan {
   /** The pods to create. */
-  readonly create: readonly { readonly ordinal: number; readonly revision: Revision }[]
+  readonly create: readonly { readonly ordinal: number; readonly revision: TemplateRevision }[]
   readonly delete: readonly Pod[]
   /** The existing pods that the plan has reached. Their missing labels and claims are restored. */
   readonly repair: readonly Pod[]
@@ -125,7 +125,7 @@ function planReplicas(view: View): { readonly step: Step; readonly mustWait: boo
 /**
  * A pod uses the current revision if it is below the partition or, without one, below the updated ordinals.
  */
-function revisionFor({ set, current, update }: ObservedStatefulSet, ordinal: number): Revision {
+function revisionFor({ set, current, update }: ObservedStatefulSet, ordinal: number): TemplateRevision {
   const { updateStrategy } = set.spec
   if (updateStrategy.type === 'OnDelete' || current.name === update.name) return update
   const index = ordinal - firstOrdinal(set)
@@ -182,7 +182,7 @@ function statusOf({ observed, byOrdinal }: View): StatefulSetStatus {
   const { set, current, update } = observed
   const pods = [...byOrdinal.values()]
   const count = (test: (pod: Pod) => boolean) => pods.filter(test).length
-  const ofRevision = ({ name }: Revision) =>
+  const ofRevision = ({ name }: TemplateRevision) =>
     count((pod) => !isPodTerminating(pod) && pod.metadata.labels?.[revisionHashLabel] === name)
   const replicas = pods.length
   const updatedReplicas = ofRevision(update)

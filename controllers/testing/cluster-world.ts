@@ -9,25 +9,25 @@ import { leases } from '../../lib/api/coordination/lease.ts'
 import { namespaces } from '../../lib/api/core/namespace.ts'
 import { nodes } from '../../lib/api/core/node.ts'
 import { pods } from '../../lib/api/core/pod.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 import type { Deployment, Job, Namespace, Node, Pod, Unsaved } from '../../lib/api/persisted.ts'
 import { type ControllerManager, startControllerManager } from '../manager.ts'
 import { isNodeReady } from '../framework/node-state.ts'
 import { TestWorld } from '../../lib/client/testing/world.ts'
 import type { SimProcess } from '../../lib/platform/sim/index.ts'
 import { simTokenKey } from '../../lib/platform/sim/index.ts'
-import { nodeOf } from './objects.ts'
+import { testNode } from './objects.ts'
 
 /** Shorter than the defaults, to speed up leader changes. */
 const leaderElection = { leaseDurationMs: 3000, renewDeadlineMs: 2000, retryPeriodMs: 500 }
 
-export interface Manager {
+export interface RunningManager {
   readonly process: SimProcess
   readonly manager: ControllerManager
 }
 
 export class ClusterWorld extends TestWorld {
-  readonly managers: Manager[] = []
+  readonly managers: RunningManager[] = []
   /** The final phase of a pod; undefined if it keeps running. */
   outcomeOf: (pod: Pod) => 'Succeeded' | 'Failed' | undefined = () => undefined
   /** Nodes whose kubelet is dead: their pods do not change and their Lease is not renewed. */
@@ -49,17 +49,17 @@ export class ClusterWorld extends TestWorld {
     } = {},
   ): Promise<ClusterWorld> {
     const world = await new ClusterWorld(seed, options.controllers).serve()
-    world.api.set(namespaces, namespaceOf('default'))
-    world.api.set(namespaces, namespaceOf('kube-system'))
+    world.api.set(namespaces, testNamespace('default'))
+    world.api.set(namespaces, testNamespace('kube-system'))
     for (let index = 1; index <= (options.nodes ?? 2); index += 1) {
-      world.api.set(nodes, { ...nodeOf(`n${index}`), metadata: { name: `n${index}` } })
+      world.api.set(nodes, { ...testNode(`n${index}`), metadata: { name: `n${index}` } })
     }
     for (let index = 1; index <= (options.managers ?? 1); index += 1) await world.startManager(`c${index}`)
     world.#beat()
     return world
   }
 
-  async startManager(identity: string): Promise<Manager> {
+  async startManager(identity: string): Promise<RunningManager> {
     const { process, client } = this.client(identity)
     const manager = await startControllerManager(process.platform, {
       identity,
@@ -74,7 +74,7 @@ export class ClusterWorld extends TestWorld {
     return started
   }
 
-  killManager(manager: Manager): void {
+  killManager(manager: RunningManager): void {
     this.kill(manager.process)
     this.managers.splice(this.managers.indexOf(manager), 1)
   }
@@ -140,7 +140,7 @@ export class ClusterWorld extends TestWorld {
   }
 
   #setPhase(pod: Pod, phase: string): void {
-    const now = formatTime(this.store.platform.clock.wallMs())
+    const now = formatApiTime(this.store.platform.clock.wallMs())
     const ready = phase === 'Running' ? 'True' : 'False'
     const ip = `10.0.0.${(this.#numberOf(pod) % 250) + 1}`
     this.api.change(pods, pod.metadata.namespace, pod.metadata.name, (known) => ({
@@ -174,7 +174,7 @@ export class ClusterWorld extends TestWorld {
   #reportReady(name: string): void {
     const node = this.api.get(nodes, undefined, name)
     if (!node || isNodeReady(node)) return
-    const conditions = [{ type: 'Ready', status: 'True', lastHeartbeatTime: formatTime(this.nowMs) }]
+    const conditions = [{ type: 'Ready', status: 'True', lastHeartbeatTime: formatApiTime(this.nowMs) }]
     this.api.set(nodes, { ...node, status: { ...node.status, conditions } })
   }
 
@@ -199,7 +199,7 @@ function isSchedulable(node: Node): boolean {
   return !node.spec.unschedulable && !node.spec.taints?.some(({ effect }) => effect !== 'PreferNoSchedule')
 }
 
-export function namespaceOf(name: string): Unsaved<Namespace> {
+export function testNamespace(name: string): Unsaved<Namespace> {
   return {
     apiVersion: 'v1',
     kind: 'Namespace',

@@ -2,7 +2,7 @@
 import { configMaps } from '../../lib/api/core/config-map.ts'
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
 import { ownerReferenceFor } from '../../lib/api/meta/owner.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 import type { Deployment, Identified, Node, Pod, StatefulSet, Unsaved } from '../../lib/api/persisted.ts'
 import { persisted } from '../../lib/api/testing/persisted-meta.ts'
 import type { DeploymentSpec, PodSpec } from '../../lib/api/types.ts'
@@ -10,7 +10,7 @@ import type { Kind, Resource } from '../../lib/api/kind.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
 
 /** A custom resource kind. */
-export const widgets: Kind = {
+export const testWidgets: Kind = {
   ...anyKind(configMaps),
   group: 'example.com',
   kind: 'Widget',
@@ -43,9 +43,9 @@ export interface PodOptions {
   }
 }
 
-export function podOf(options: PodOptions): Pod {
+export function testPod(options: PodOptions): Pod {
   const { name, phase = 'Running', ready = phase === 'Running', createdMs = epochMs } = options
-  const readyAt = formatTime(options.readySinceMs ?? createdMs)
+  const readyAt = formatApiTime(options.readySinceMs ?? createdMs)
   return persisted<Unsaved<Pod>>({
     apiVersion: 'v1',
     kind: 'Pod',
@@ -57,8 +57,8 @@ export function podOf(options: PodOptions): Pod {
       labels: options.labels,
       annotations: options.annotations,
       finalizers: options.finalizers,
-      creationTimestamp: formatTime(createdMs),
-      ...(options.deleted ? { deletionTimestamp: formatTime(createdMs) } : {}),
+      creationTimestamp: formatApiTime(createdMs),
+      ...(options.deleted ? { deletionTimestamp: formatApiTime(createdMs) } : {}),
       ...(options.owner
         ? { ownerReferences: [ownerReferenceFor(options.owner.object, options.owner.resource)] }
         : {}),
@@ -107,17 +107,17 @@ export function statefulSetOf(name: string): StatefulSet {
   })
 }
 
-export function nodeOf(
+export function testNode(
   name: string,
   options: { readonly ready?: 'True' | 'False' | 'Unknown'; readonly taints?: Node['spec'] } = {},
 ): Node {
   const conditions = [
-    { type: 'Ready', status: options.ready ?? 'True', lastHeartbeatTime: formatTime(epochMs) },
+    { type: 'Ready', status: options.ready ?? 'True', lastHeartbeatTime: formatApiTime(epochMs) },
   ]
   return {
     apiVersion: 'v1',
     kind: 'Node',
-    metadata: { name, uid: `uid-${name}`, resourceVersion: '1', creationTimestamp: formatTime(epochMs) },
+    metadata: { name, uid: `uid-${name}`, resourceVersion: '1', creationTimestamp: formatApiTime(epochMs) },
     spec: { ...options.taints },
     status: { conditions },
   }

@@ -13,8 +13,8 @@ import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
 import type { PersistentVolume, Unsaved, VolumeAttachment } from '../../lib/api/persisted.ts'
 import { objectKey } from '../../lib/client/index.ts'
 import { toHex } from '../../lib/platform/encoding/hex.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
-import { createOnce } from '../framework/errors.ts'
+import type { ControllerDefinition, ReconcileContext, ReconcileResult } from '../framework/controller.ts'
+import { ensureCreated } from '../framework/errors.ts'
 import { reportAttachedVolumes } from './attached-volumes.ts'
 import { reportAttachments } from './attachment-events.ts'
 import { isSingleNode, planAttachments, unmountWaitMaxMs } from './attachment-plan.ts'
@@ -25,7 +25,7 @@ import { watchDrivers } from './drivers.ts'
 const component = 'attachdetach-controller'
 const volumeIndex = 'volume'
 
-export const attachDetachController: Controller = {
+export const attachDetachController: ControllerDefinition = {
   name: 'persistentvolume-attach-detach-controller',
   callsOutside: true,
   start: (setup) => {
@@ -60,7 +60,7 @@ function withoutFailure({ metadata, status }: VolumeAttachment): unknown {
 /** By node, the monotonic time at which the wait for an unmount began. */
 const noWaits = (): { sinceMs: ReadonlyMap<string, number> } => ({ sinceMs: new Map() })
 
-async function reconcile(context: ControllerContext, name: string): Promise<ReconcileResult | void> {
+async function reconcile(context: ReconcileContext, name: string): Promise<ReconcileResult | void> {
   const attachments = context.read(volumeAttachments).byIndex(volumeIndex, name)
   const volume = context.read(persistentVolumes).get(undefined, name)
   if (!volume) return detach(context, attachments.filter(isManaged))
@@ -81,7 +81,7 @@ async function reconcile(context: ControllerContext, name: string): Promise<Reco
   waits.sinceMs = new Map(leaving.map((nodeName) => [nodeName, sinceMs(nodeName)]))
   await detach(context, plan.detach)
   for (const nodeName of plan.attach)
-    await createOnce(context.create(volumeAttachments, attachmentOf(context, volume, nodeName)))
+    await ensureCreated(context.create(volumeAttachments, attachmentOf(context, volume, nodeName)))
   const message = `Multi-Attach error for volume "${name}" Volume is already exclusively attached to one node and can't be attached to another`
   for (const pod of plan.blocked)
     context.recorder(component).event(pod, 'Warning', 'FailedAttachVolume', message)
@@ -95,7 +95,7 @@ async function reconcile(context: ControllerContext, name: string): Promise<Reco
  * Returns false if a single-node volume belongs to another attachment. A volume has two if a creation timed
  * out and took effect after the controller had chosen another node. The one that was stored first then wins.
  */
-function mayAttach(context: ControllerContext, attachment: VolumeAttachment): boolean {
+function mayAttach(context: ReconcileContext, attachment: VolumeAttachment): boolean {
   if (!isManaged(attachment) || attachment.status.attached) return true
   const name = attachment.spec.source.persistentVolumeName ?? ''
   const volume = context.read(persistentVolumes).get(undefined, name)
@@ -117,12 +117,12 @@ function isManaged({ metadata }: VolumeAttachment): boolean {
   return /^csi-[0-9a-f]{64}$/.test(metadata.name) && metadata.deletionTimestamp === undefined
 }
 
-async function detach(context: ControllerContext, attachments: readonly VolumeAttachment[]): Promise<void> {
+async function detach(context: ReconcileContext, attachments: readonly VolumeAttachment[]): Promise<void> {
   for (const attachment of attachments) await context.delete(volumeAttachments, attachment)
 }
 
 function attachmentOf(
-  context: ControllerContext,
+  context: ReconcileContext,
   { metadata, spec }: PersistentVolume,
   nodeName: string,
 ): Unsaved<VolumeAttachment> {

@@ -10,7 +10,7 @@ import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
 import type { Node, PersistentVolume, VolumeAttachment } from '../../lib/api/persisted.ts'
 import type { AttachedVolume } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { ControllerContext, ControllerSetup } from '../framework/controller.ts'
+import type { ReconcileContext, ControllerSetup } from '../framework/controller.ts'
 
 const nodeIndex = 'node'
 
@@ -36,7 +36,7 @@ export function reportAttachedVolumes(setup: ControllerSetup): void {
 /** Whether this leader has seen an attachment to the node. If not, an unannotated Node is left alone. */
 const notSeen = (): { hasAttachment: boolean } => ({ hasAttachment: false })
 
-async function reconcile(context: ControllerContext, node: Node): Promise<void> {
+async function reconcile(context: ReconcileContext, node: Node): Promise<void> {
   const { name, annotations } = node.metadata
   const attachments = context.read(volumeAttachments).byIndex(nodeIndex, name)
   const seen = context.memory(notSeen)

@@ -11,15 +11,12 @@ import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
 import type { VolumeAttachment } from '../../lib/api/persisted.ts'
 import type { VolumeAttachmentStatus } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ReconcileContext } from '../framework/controller.ts'
 import { secretOf } from './csi-driver.ts'
 import { callAnywhere, NoControllerService } from './drivers.ts'
 
 /** Reconciles one VolumeAttachment. @throws ApiError or NetworkError, which cause a retry */
-export async function syncAttachment(
-  context: ControllerContext,
-  attachment: VolumeAttachment,
-): Promise<void> {
+export async function syncAttachment(context: ReconcileContext, attachment: VolumeAttachment): Promise<void> {
   const finalizer = `external-attacher/${attachment.spec.attacher.replaceAll(/[./]/g, '-')}`
   const { finalizers = [], deletionTimestamp } = attachment.metadata
   const isHeld = finalizers.includes(finalizer)
@@ -46,28 +43,28 @@ export async function syncAttachment(
 }
 
 /** Whether the driver requires attach and detach calls. */
-async function attaches(context: ControllerContext, { spec }: VolumeAttachment): Promise<boolean> {
+async function attaches(context: ReconcileContext, { spec }: VolumeAttachment): Promise<boolean> {
   const call = { driver: spec.attacher, method: 'ControllerGetCapabilities', request: {} } as const
   const { capabilities = [] } = await callAnywhere(context, call)
   return capabilities.some(({ rpc }) => rpc?.type === 'PUBLISH_UNPUBLISH_VOLUME')
 }
 
 async function write(
-  context: ControllerContext,
+  context: ReconcileContext,
   attachment: VolumeAttachment,
   status: VolumeAttachmentStatus,
 ): Promise<void> {
   await context.updateStatus(volumeAttachments, { ...attachment, status })
 }
 
-function partsOf(context: ControllerContext, { spec }: VolumeAttachment) {
+function partsOf(context: ReconcileContext, { spec }: VolumeAttachment) {
   const volume = context.read(persistentVolumes).get(undefined, spec.source.persistentVolumeName ?? '')
   const known = context.read(csiNodes).get(undefined, spec.nodeName)
   const nodeId = known?.spec.drivers.find(({ name }) => name === spec.attacher)?.nodeID
   return { spec: volume?.spec ?? {}, csi: volume?.spec.csi, nodeId }
 }
 
-async function attach(context: ControllerContext, attachment: VolumeAttachment): Promise<void> {
+async function attach(context: ReconcileContext, attachment: VolumeAttachment): Promise<void> {
   const { spec, csi, nodeId } = partsOf(context, attachment)
   const { attacher, nodeName } = attachment.spec
   try {
@@ -93,7 +90,7 @@ async function attach(context: ControllerContext, attachment: VolumeAttachment):
   }
 }
 
-async function detach(context: ControllerContext, attachment: VolumeAttachment): Promise<void> {
+async function detach(context: ReconcileContext, attachment: VolumeAttachment): Promise<void> {
   const { csi, nodeId } = partsOf(context, attachment)
   // There is nothing to detach if the volume or node no longer exists.
   if (csi === undefined || nodeId === undefined) return

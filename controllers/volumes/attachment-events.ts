@@ -1,10 +1,10 @@
 /** Tells the pods that wait for a VolumeAttachment that it has succeeded, failed or timed out. */
 import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
-import { parseTime } from '../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../lib/api/meta/time.ts'
 import type { VolumeAttachment } from '../../lib/api/persisted.ts'
 import { volumeAttachments } from '../../lib/api/storage/volume-attachment.ts'
 import { objectKey } from '../../lib/client/index.ts'
-import type { ControllerContext, ControllerSetup, ReconcileResult } from '../framework/controller.ts'
+import type { ReconcileContext, ControllerSetup, ReconcileResult } from '../framework/controller.ts'
 import { podsUsing } from './claim-pods.ts'
 
 const timeoutMs = 120_000
@@ -18,11 +18,11 @@ export function reportAttachments(setup: ControllerSetup): void {
 const nothingReported = (): { outcome?: string } => ({})
 
 async function reconcile(
-  context: ControllerContext,
+  context: ReconcileContext,
   attachment: VolumeAttachment,
 ): Promise<ReconcileResult | void> {
   const { metadata, spec, status } = attachment
-  const ageMs = context.nowMs() - (parseTime(metadata.creationTimestamp) ?? 0)
+  const ageMs = context.nowMs() - (parseApiTime(metadata.creationTimestamp) ?? 0)
   const failure = status.attached ? undefined : status.attachError?.message
   const outcome = status.attached ? 'attached' : (failure ?? '')
   const reported = context.memory(nothingReported)
@@ -34,7 +34,7 @@ async function reconcile(
   return { requeueAfterMs: timeoutMs }
 }
 
-function report(context: ControllerContext, { spec }: VolumeAttachment, failure: string | undefined): void {
+function report(context: ReconcileContext, { spec }: VolumeAttachment, failure: string | undefined): void {
   const volume = spec.source.persistentVolumeName ?? ''
   const { namespace, name = '' } = context.read(persistentVolumes).get(undefined, volume)?.spec.claimRef ?? {}
   const recorder = context.recorder('attachdetach-controller')

@@ -10,16 +10,16 @@ import { isPodActive, isPodScheduled } from '../../lib/api/core/pod-conditions.t
 import { nodes } from '../../lib/api/core/node.ts'
 import { claimClassOf, volumeClassOf, unboundVolume } from '../../lib/api/core/volume-binding.ts'
 import { isConflict } from '../../lib/api/meta/status.ts'
-import { parseTime } from '../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../lib/api/meta/time.ts'
 import { defaultStorageClassOf, storageClasses } from '../../lib/api/storage/storage-class.ts'
 import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../../lib/api/persisted.ts'
 import { keyOf, objectKey } from '../../lib/client/index.ts'
 import { messageOf, unreachable } from '../../lib/platform/assert.ts'
-import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext, ReconcileResult } from '../framework/controller.ts'
 import { podsUsing, watchPodsByClaim } from './claim-pods.ts'
 import { publishCapacities } from './capacity.ts'
-import { bind, setClaimStatus, setVolumePhase, statusWithoutVolume } from './binding.ts'
-import { type ClaimPlan, type EventText, planClaim } from './claim-plan.ts'
+import { bindVolume, setClaimStatus, setVolumePhase, statusWithoutVolume } from './binding.ts'
+import { type ClaimPlan, type ClaimEventText, planClaim } from './claim-plan.ts'
 import { watchDrivers } from './drivers.ts'
 import { provision, removeStorage } from './provisioning.ts'
 import { planVolume } from './volume-plan.ts'
@@ -35,7 +35,7 @@ const provisionWorkers = 10
 const freeIndex = 'free-in-class'
 const claimIndex = 'claim'
 
-export const persistentVolumeBinder: Controller = {
+export const persistentVolumeBinder: ControllerDefinition = {
   name: 'persistentvolume-binder-controller',
   callsOutside: true,
   start: (setup) => {
@@ -65,7 +65,7 @@ export const persistentVolumeBinder: Controller = {
 }
 
 function planFor(
-  context: ControllerContext,
+  context: ReconcileContext,
   claim: PersistentVolumeClaim,
   waitingPods: readonly Pod[],
 ): ClaimPlan {
@@ -86,13 +86,13 @@ function planFor(
 }
 
 async function reconcileClaim(
-  context: ControllerContext,
+  context: ReconcileContext,
   claim: PersistentVolumeClaim,
 ): Promise<ReconcileResult | void> {
   const isUnscheduled = (pod: Pod): boolean => isPodActive(pod) && !isPodScheduled(pod)
   const unscheduled = claim.spec.volumeName ? [] : podsUsing(context, keyOf(claim), isUnscheduled)
   const leftMs = ({ metadata }: Pod): number =>
-    (parseTime(metadata.creationTimestamp) ?? 0) + consumerWaitMs - context.nowMs()
+    (parseApiTime(metadata.creationTimestamp) ?? 0) + consumerWaitMs - context.nowMs()
   const plan = planFor(
     context,
     claim,
@@ -100,7 +100,7 @@ async function reconcileClaim(
   )
   switch (plan.type) {
     case 'bind':
-      return bind(context, { claim, volume: plan.volume })
+      return bindVolume(context, { claim, volume: plan.volume })
     case 'take-class': {
       const next = { ...claim, spec: { ...claim.spec, storageClassName: plan.name } }
       await context.update(persistentVolumeClaims, next)
@@ -122,14 +122,14 @@ async function reconcileClaim(
 }
 
 function report(
-  context: ControllerContext,
+  context: ReconcileContext,
   claim: PersistentVolumeClaim,
-  event: EventText | undefined,
+  event: ClaimEventText | undefined,
 ): void {
   if (event) context.recorder(component).event(claim, event.type, event.reason, event.message)
 }
 
-async function reconcileVolume(context: ControllerContext, volume: PersistentVolume): Promise<void> {
+async function reconcileVolume(context: ReconcileContext, volume: PersistentVolume): Promise<void> {
   const { namespace, name = '', uid } = volume.spec.claimRef ?? {}
   const named = uid ? context.read(persistentVolumeClaims).get(namespace, name) : undefined
   const claim = named?.metadata.uid === uid ? named : undefined
@@ -155,7 +155,7 @@ async function reconcileVolume(context: ControllerContext, volume: PersistentVol
 }
 
 function reportMismatch(
-  context: ControllerContext,
+  context: ReconcileContext,
   volume: PersistentVolume,
   claim: PersistentVolumeClaim,
 ): void {
@@ -167,7 +167,7 @@ function reportMismatch(
 }
 
 /** Applies the reclaim policy of a released PV. After a failed attempt, the phase stays Failed. */
-async function reclaim(context: ControllerContext, volume: PersistentVolume): Promise<void> {
+async function reclaim(context: ReconcileContext, volume: PersistentVolume): Promise<void> {
   // The new phase queues the PV again.
   if (volume.status.phase !== 'Released' && volume.status.phase !== 'Failed') {
     await setVolumePhase(context, volume, { phase: 'Released' })

@@ -8,7 +8,7 @@ import { claimBoundTo, volumeBoundTo } from '../../lib/api/core/volume-binding.t
 import { deepEqual, withFields } from '../../lib/api/meta/json.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../lib/api/persisted.ts'
 import type { PersistentVolumeClaimStatus } from '../../lib/api/types.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ReconcileContext } from '../framework/controller.ts'
 
 export interface VolumePhase {
   readonly phase: string
@@ -18,7 +18,7 @@ export interface VolumePhase {
 
 /** Updates the PV's phase if it differs.  */
 export async function setVolumePhase(
-  context: ControllerContext,
+  context: ReconcileContext,
   volume: PersistentVolume,
   { phase, reason, message }: VolumePhase,
 ): Promise<PersistentVolume> {
@@ -31,7 +31,7 @@ export async function setVolumePhase(
 
 /** Updates the PVC's status if it differs.  */
 export async function setClaimStatus(
-  context: ControllerContext,
+  context: ReconcileContext,
   claim: PersistentVolumeClaim,
   status: PersistentVolumeClaimStatus,
 ): Promise<PersistentVolumeClaim> {
@@ -66,8 +66,8 @@ export function statusWithVolume(
 }
 
 /** Binds the PV and PVC, or completes a partial binding. @throws Conflict if another PVC won the race */
-export async function bind(
-  context: ControllerContext,
+export async function bindVolume(
+  context: ReconcileContext,
   { claim, volume }: { readonly claim: PersistentVolumeClaim; readonly volume: PersistentVolume },
 ): Promise<void> {
   const tied = volumeBoundTo(volume, claim)

@@ -7,7 +7,7 @@ import { storageClasses } from '../../lib/api/storage/storage-class.ts'
 import type { CSINode, Node } from '../../lib/api/persisted.ts'
 import { persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-import { nodeOf } from '../testing/objects.ts'
+import { testNode } from '../testing/objects.ts'
 import { segmentsOf } from './capacity.ts'
 import { classOf } from './objects.fixture.ts'
 
@@ -22,7 +22,7 @@ const driverOn = (name: string, topologyKeys: readonly string[]): CSINode => ({
 })
 
 function inZone(name: string, zone: string | undefined): Node {
-  const node = nodeOf(name)
+  const node = testNode(name)
   return zone === undefined ? node : { ...node, metadata: { ...node.metadata, labels: { zone } } }
 }
 

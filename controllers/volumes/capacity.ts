@@ -18,7 +18,7 @@ import { storageClasses } from '../../lib/api/storage/storage-class.ts'
 import type { CSINode, Node, StorageClass } from '../../lib/api/persisted.ts'
 import type { CSIStorageCapacity } from '../../lib/api/types.ts'
 import { toHex } from '../../lib/platform/encoding/hex.ts'
-import type { ControllerContext, ControllerSetup, ReconcileResult } from '../framework/controller.ts'
+import type { ReconcileContext, ControllerSetup, ReconcileResult } from '../framework/controller.ts'
 import { existence } from '../framework/reads.ts'
 import { driverParameters } from './csi-driver.ts'
 import { callAnywhere, NoControllerService } from './drivers.ts'
@@ -31,7 +31,7 @@ const classIndex = 'storage-class'
 const pollMs = 60_000
 
 /** A set of nodes with the same topology labels. */
-export interface Segment {
+export interface TopologySegment {
   readonly labels: Readonly<Record<string, string>>
   /** A node of the segment to query, because a driver may know only its local storage. */
   readonly nodeName: string
@@ -42,8 +42,8 @@ export function segmentsOf(
   driver: string,
   drivers: readonly CSINode[],
   nodeOf: (name: string) => Node | undefined,
-): readonly Segment[] {
-  const segments = new Map<string, Segment>()
+): readonly TopologySegment[] {
+  const segments = new Map<string, TopologySegment>()
   for (const { metadata, spec } of drivers) {
     const { name: nodeName } = metadata
     const known = spec.drivers.find(({ name }) => name === driver)
@@ -73,7 +73,7 @@ export function publishCapacities(setup: ControllerSetup): void {
   setup.reconcileKeys({ name: 'storage-capacities', sources, reconcile })
 }
 
-async function reconcile(context: ControllerContext, className: string): Promise<ReconcileResult | void> {
+async function reconcile(context: ReconcileContext, className: string): Promise<ReconcileResult | void> {
   const storageClass = context.read(storageClasses).get(undefined, className)
   const driver = storageClass && context.read(csiDrivers).get(undefined, storageClass.provisioner)
   const isWanted = storageClass !== undefined && driver?.spec?.storageCapacity === true
@@ -104,9 +104,9 @@ function capacityFields({ capacity, maximumVolumeSize }: CSIStorageCapacity) {
 }
 
 async function measure(
-  context: ControllerContext,
+  context: ReconcileContext,
   storageClass: StorageClass,
-  segments: readonly Segment[],
+  segments: readonly TopologySegment[],
 ): Promise<readonly CSIStorageCapacity[]> {
   const { provisioner: driver, parameters } = storageClass
   const measured: CSIStorageCapacity[] = []
@@ -131,10 +131,10 @@ async function measure(
 }
 
 function capacityOf(
-  { platform }: ControllerContext,
+  { platform }: ReconcileContext,
   measured: {
     readonly storageClass: StorageClass
-    readonly segment: Segment
+    readonly segment: TopologySegment
     readonly response: CsiCalls['GetCapacity']['response']
   },
 ): CSIStorageCapacity {

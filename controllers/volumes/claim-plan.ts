@@ -22,7 +22,7 @@ import {
 } from '../../lib/api/core/volume-binding.ts'
 import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../lib/api/persisted.ts'
 
-export interface EventText {
+export interface ClaimEventText {
   readonly type: 'Normal' | 'Warning'
   readonly reason: string
   readonly message: string
@@ -47,15 +47,15 @@ export type ClaimPlan =
   | { readonly type: 'provision' }
   /** Retroactive assignment of the default StorageClass. */
   | { readonly type: 'take-class'; readonly name: string }
-  | { readonly type: 'pend'; readonly event: EventText | undefined }
-  | { readonly type: 'lose'; readonly event: EventText }
+  | { readonly type: 'pend'; readonly event: ClaimEventText | undefined }
+  | { readonly type: 'lose'; readonly event: ClaimEventText }
 
 export function planClaim(observed: ObservedClaim): ClaimPlan {
   if (hasAnnotation(observed.claim, bindCompletedAnnotation)) return planBound(observed)
   return (observed.claim.spec.volumeName ?? '') === '' ? planUnbound(observed) : planNamed(observed)
 }
 
-function warning(reason: string, message: string): EventText {
+function warning(reason: string, message: string): ClaimEventText {
   return { type: 'Warning', reason, message }
 }
 
@@ -106,7 +106,7 @@ function planUnbound(observed: ObservedClaim): ClaimPlan {
   return { type: 'pend', event: { type: 'Normal', reason: 'FailedBinding', message } }
 }
 
-function consumerEvent(pods: readonly string[]): EventText {
+function consumerEvent(pods: readonly string[]): ClaimEventText {
   const type = 'Normal'
   if (pods.length === 0)
     return {

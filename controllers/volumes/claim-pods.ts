@@ -1,9 +1,9 @@
 /** An index of pods by PVC. */
 import { pods } from '../../lib/api/core/pod.ts'
-import { claimNamesOf } from '../../lib/api/core/volume-claims.ts'
+import { volumeClaimNamesOf } from '../../lib/api/core/volume-claims.ts'
 import type { Pod } from '../../lib/api/persisted.ts'
 import { objectKey } from '../../lib/client/index.ts'
-import type { ControllerContext, ControllerSetup } from '../framework/controller.ts'
+import type { ReconcileContext, ControllerSetup } from '../framework/controller.ts'
 
 const claimIndex = 'claims'
 
@@ -11,12 +11,14 @@ const claimIndex = 'claims'
 export function watchPodsByClaim(setup: ControllerSetup): void {
   setup
     .watch(pods)
-    .addIndex(claimIndex, (pod) => claimNamesOf(pod).map((name) => objectKey(pod.metadata.namespace, name)))
+    .addIndex(claimIndex, (pod) =>
+      volumeClaimNamesOf(pod).map((name) => objectKey(pod.metadata.namespace, name)),
+    )
 }
 
 /** Returns the pods that refer to the PVC with this key, and that match `where`. */
 export function podsUsing(
-  context: ControllerContext,
+  context: ReconcileContext,
   claimKey: string,
   where?: (pod: Pod) => boolean,
 ): readonly Pod[] {

@@ -20,7 +20,7 @@ import { storageClasses } from '../../lib/api/storage/storage-class.ts'
 import type { Node, PersistentVolumeClaim, Unsaved } from '../../lib/api/persisted.ts'
 import { volumeAttributesClasses } from '../../lib/api/storage/volume-attributes-class.ts'
 import type { SecretReference, VolumeNodeAffinity } from '../../lib/api/types.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ReconcileContext } from '../framework/controller.ts'
 import {
   callAnywhere,
   NoControllerService,
@@ -34,7 +34,7 @@ const ownPrefix = 'csi.storage.k8s.io/'
 
 type TextMap = Readonly<Record<string, string>>
 
-export function csiStorageDriver(context: ControllerContext, driver: string): StorageDriver {
+export function csiStorageDriver(context: ReconcileContext, driver: string): StorageDriver {
   return {
     refusal: () => undefined,
     blamesNode: ({ node }, error) =>
@@ -70,7 +70,7 @@ export function csiStorageDriver(context: ControllerContext, driver: string): St
 }
 
 async function create(
-  context: ControllerContext,
+  context: ReconcileContext,
   driver: string,
   requested: ProvisionRequest,
 ): Promise<ProvisionedSpec> {
@@ -119,7 +119,7 @@ async function create(
 
 /** @throws ApiError 404; Error if the class is another driver's */
 export async function mutableParametersOf(
-  context: ControllerContext,
+  context: ReconcileContext,
   driver: string,
   className: string,
 ): Promise<TextMap | undefined> {
@@ -136,7 +136,7 @@ export function driverParameters(parameters: TextMap | undefined): TextMap {
 
 /** The accessibility requirements: the selected node's topology, or that of every node with the driver. */
 export function topologyFor(
-  context: ControllerContext,
+  context: ReconcileContext,
   driver: string,
   node: Node | undefined,
 ): CreateVolumeRequest['accessibilityRequirements'] {
@@ -184,7 +184,7 @@ export function secretReference(
 
 /** Reads and decodes a Secret's data. @throws ApiError */
 export async function secretOf(
-  context: ControllerContext,
+  context: ReconcileContext,
   reference: SecretReference | undefined,
 ): Promise<TextMap | undefined> {
   if (reference?.name === undefined) return undefined

@@ -17,7 +17,7 @@ import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.t
 import { defined } from '../../lib/platform/assert.ts'
 import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-import { nodeOf, podOf } from '../testing/objects.ts'
+import { testNode, testPod } from '../testing/objects.ts'
 import { planAttachments } from './attachment-plan.ts'
 import { affinityOf, secretReference } from './csi-driver.ts'
 import { claimOf, classOf, volumeOf } from './objects.fixture.ts'
@@ -48,11 +48,11 @@ t.test('a volume is attached to the nodes of its pods, and a single-node volume 
   ) => {
     const made = planAttachments({
       volume: volumeOf('v', { csi, accessModes }),
-      pods: on.map((nodeName) => podOf({ name: `on-${nodeName}`, nodeName })),
+      pods: on.map((nodeName) => testPod({ name: `on-${nodeName}`, nodeName })),
       attachments: attached.map(attachmentOf),
       waitedMs: () => waitedMs,
       nodeOf: (name) => ({
-        ...nodeOf(name),
+        ...testNode(name),
         spec: { taints: [{ key: taint, effect: 'NoExecute' }] },
         status: {
           conditions: [{ type: 'Ready', status: ready }],
@@ -132,7 +132,7 @@ t.test('a CSI volume is provisioned, attached, detached and deleted', async (t) 
   ]
   const world = await ClusterWorld.start(1n, { controllers })
   const calls = serveDriver(world)
-  world.api.set(nodes, nodeOf('n1'))
+  world.api.set(nodes, testNode('n1'))
   for (const name of ['n1', 'n2'])
     world.api.set(csiNodes, {
       apiVersion: 'storage.k8s.io/v1',
@@ -150,8 +150,8 @@ t.test('a CSI volume is provisioned, attached, detached and deleted', async (t) 
     volumeAttributes: { size: 'big' },
   })
   const spec = { volumes: [{ name: 'd', persistentVolumeClaim: { claimName: 'c' } }] }
-  const { uid: _, resourceVersion: __, ...metadata } = podOf({ name: 'user' }).metadata
-  world.api.set(pods, { ...podOf({ name: 'user', nodeName: 'n1', spec }), metadata })
+  const { uid: _, resourceVersion: __, ...metadata } = testPod({ name: 'user' }).metadata
+  world.api.set(pods, { ...testPod({ name: 'user', nodeName: 'n1', spec }), metadata })
   const requested = () => world.api.all(volumeAttachments)
   await world.until(() => requested()[0]?.status.attached === true, 'the volume to be attached')
   t.match(requested(), [
@@ -181,7 +181,7 @@ async function worldWithDriver(topologyKeys: readonly string[] = []) {
   const world = await ClusterWorld.start(1n, { controllers })
   const { api } = world
   const spec = { drivers: [{ name: driver, nodeID: 'n2', topologyKeys }] }
-  api.set(nodes, nodeOf('n2'))
+  api.set(nodes, testNode('n2'))
   api.set(csiNodes, { apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', metadata: { name: 'n2' }, spec })
   api.set(storageClasses, classOf('disks', { provisioner: driver }))
   const claim = () => defined(api.get(persistentVolumeClaims, 'default', 'c'), 'the claim')
@@ -229,7 +229,7 @@ t.test('the built-in provisioner stands back for a driver that brings its own', 
       { name: 'plugin', image: 'plugin:1', args: [`--drivername=${named}`] },
       { name: 'sidecar', image: 'registry.k8s.io/sig-storage/csi-provisioner:v5' },
     ]
-    api.set(pods, podOf({ name: 'driver', spec: { containers } }))
+    api.set(pods, testPod({ name: 'driver', spec: { containers } }))
     await world.run(1000)
     api.set(persistentVolumeClaims, claimOf('c', { storageClassName: 'disks' }))
     await world.run(10_000)
@@ -271,7 +271,7 @@ t.test('a volume that reaches the cache after its claim and its pod is attached'
   api.set(csiNodes, registrationOf('n2'))
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
   api.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
-  api.set(pods, podOf({ name: 'web', nodeName: 'n1', spec: { volumes } }))
+  api.set(pods, testPod({ name: 'web', nodeName: 'n1', spec: { volumes } }))
   await world.run(5000)
   api.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
   await world.until(() => api.all(volumeAttachments).length > 0, 'an attachment')
@@ -298,7 +298,7 @@ t.test('an attachment whose creation timed out does not attach a single-node vol
     for (const [index, nodeName] of ['n1', 'n2'].entries()) {
       const metadata = { name: `csi-${String(index).repeat(64)}` }
       api.set(volumeAttachments, { ...attachmentOf(nodeName), metadata })
-      api.set(pods, podOf({ name: nodeName, nodeName, spec: { volumes } }))
+      api.set(pods, testPod({ name: nodeName, nodeName, spec: { volumes } }))
       if (isLate) await world.until(() => attached().length > 0, 'the first attachment')
     }
     await world.run(10_000)
@@ -336,10 +336,10 @@ t.test('a claim is expanded whether its volume or its driver appears last', asyn
 
 t.test('a node that lists a detached volume is corrected, if the controller manages it', async (t) => {
   const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-attach-detach-controller'] })
-  const node = nodeOf('n1')
+  const node = testNode('n1')
   const volumesAttached = [{ name: `kubernetes.io/csi/${driver}^h`, devicePath: '' }]
   const status = { ...node.status, volumesAttached }
-  world.api.set(nodes, { ...nodeOf('other'), status })
+  world.api.set(nodes, { ...testNode('other'), status })
   const metadata = { ...node.metadata, annotations: { [managedAttachAnnotation]: 'true' } }
   for (const change of ['a new node', 'a late update']) {
     world.api.set(nodes, { ...node, metadata, status })
@@ -357,7 +357,7 @@ t.test('an attachment is removed when a late CSIDriver says that none is require
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
   api.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
   api.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
-  api.set(pods, podOf({ name: 'web', nodeName: 'n2', spec: { volumes } }))
+  api.set(pods, testPod({ name: 'web', nodeName: 'n2', spec: { volumes } }))
   await world.run(60_000)
   t.match(api.all(volumeAttachments), [{ status: { attached: true } }])
   api.set(csiDrivers, {
@@ -401,7 +401,7 @@ t.test('an attachment is attached when its driver is registered later', async (t
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
   api.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
   api.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
-  api.set(pods, podOf({ name: 'web', nodeName: 'n2', spec: { volumes } }))
+  api.set(pods, testPod({ name: 'web', nodeName: 'n2', spec: { volumes } }))
   await world.run(60_000)
   api.set(csiNodes, registrationOf('n2'))
   await world.run(1000)
@@ -428,7 +428,7 @@ t.test('a pending claim is provisioned as soon as its driver is registered', asy
   const world = await ClusterWorld.start(1n, { controllers: ['persistentvolume-binder-controller'] })
   const { api } = world
   serveDriver(world)
-  api.set(nodes, nodeOf('n2'))
+  api.set(nodes, testNode('n2'))
   api.set(storageClasses, classOf('disks', { provisioner: driver }))
   api.set(persistentVolumeClaims, claimOf('c', { storageClassName: 'disks' }))
   await world.run(10_000)
@@ -452,7 +452,7 @@ t.test('an attachment that fails with a new error each time is retried with back
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }]
   api.set(persistentVolumeClaims, claimOf('data', { volumeName: 'v' }))
   api.set(persistentVolumes, volumeOf('v', { csi, claimRef: { namespace: 'default', name: 'data' } }))
-  api.set(pods, podOf({ name: 'web', nodeName: 'n2', spec: { volumes } }))
+  api.set(pods, testPod({ name: 'web', nodeName: 'n2', spec: { volumes } }))
   await world.run(30_000)
   t.ok(calls > 5 && calls < 30, `${calls} calls`)
   api.intercept = serve

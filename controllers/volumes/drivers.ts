@@ -13,7 +13,7 @@ import type { Node, PersistentVolume, PersistentVolumeClaim, StorageClass } from
 import type { PersistentVolumeSpec } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
-import type { ControllerContext, ControllerSetup } from '../framework/controller.ts'
+import type { ReconcileContext, ControllerSetup } from '../framework/controller.ts'
 
 export interface ProvisionRequest {
   /** The volume's name, which is stable across retries. */
@@ -63,7 +63,7 @@ const callTimeoutMs = 120_000
 
 /** Calls a driver through a node's kubelet. @throws ApiError, NetworkError */
 export async function callDriver<M extends CsiMethod>(
-  context: ControllerContext,
+  context: ReconcileContext,
   nodeName: string,
   call: CsiCall<M>,
 ): Promise<CsiCalls[M]['response']> {
@@ -74,7 +74,7 @@ export async function callDriver<M extends CsiMethod>(
 
 /** The nodes that have a driver, `preferred` first. */
 export function nodesWithDriver(
-  context: ControllerContext,
+  context: ReconcileContext,
   driver: string,
   preferred: string | undefined,
 ): readonly string[] {
@@ -115,7 +115,7 @@ export function watchDrivers(setup: ControllerSetup): void {
  * Whether the driver runs its own sidecar for `method`. Nothing in the API ties the two together, so this
  * looks for a sidecar whose pod names the driver, or the driver's socket.
  */
-export function hasOwnSidecar(context: ControllerContext, driver: string, method: CsiMethod): boolean {
+export function hasOwnSidecar(context: ReconcileContext, driver: string, method: CsiMethod): boolean {
   return context
     .read(pods)
     .only(isPodActive)
@@ -134,7 +134,7 @@ export function hasOwnSidecar(context: ControllerContext, driver: string, method
  * @throws the driver's error; NoControllerService
  */
 export async function callAnywhere<M extends CsiMethod>(
-  context: ControllerContext,
+  context: ReconcileContext,
   call: CsiCall<M>,
   preferred?: string,
 ): Promise<CsiCalls[M]['response']> {

@@ -3,7 +3,7 @@ import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-cla
 import { pods } from '../../lib/api/core/pod.ts'
 import type { Pod } from '../../lib/api/types.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-import { podOf } from '../testing/objects.ts'
+import { testPod } from '../testing/objects.ts'
 import { claimOf } from './objects.fixture.ts'
 
 function scratchPod(name: string): Pod {
@@ -11,7 +11,7 @@ function scratchPod(name: string): Pod {
     metadata: { labels: { kind: 'scratch' } },
     spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
   }
-  const pod = podOf({ name, spec: { volumes: [{ name: 'tmp', ephemeral: { volumeClaimTemplate } }] } })
+  const pod = testPod({ name, spec: { volumes: [{ name: 'tmp', ephemeral: { volumeClaimTemplate } }] } })
   return { ...pod, metadata: { name, namespace: 'default' }, status: { phase: 'Pending' } }
 }
 

@@ -11,8 +11,8 @@ import { ownerReferenceFor } from '../../lib/api/meta/owner.ts'
 import type { Named, Pod } from '../../lib/api/persisted.ts'
 import type { PersistentVolumeClaim } from '../../lib/api/types.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
-import { createOnce } from '../framework/errors.ts'
+import type { ControllerDefinition, ReconcileContext } from '../framework/controller.ts'
+import { ensureCreated } from '../framework/errors.ts'
 import { existence } from '../framework/reads.ts'
 
 const component = 'ephemeral_volume'
@@ -39,7 +39,7 @@ export function ephemeralClaims(pod: Pod): ReadonlyMap<string, Named<PersistentV
   return claims
 }
 
-export const ephemeralVolumeController: Controller = {
+export const ephemeralVolumeController: ControllerDefinition = {
   name: 'ephemeral-volume-controller',
   start: (setup) => {
     setup.watch(persistentVolumeClaims)
@@ -53,7 +53,7 @@ export const ephemeralVolumeController: Controller = {
   },
 }
 
-async function reconcile(context: ControllerContext, pod: Pod): Promise<void> {
+async function reconcile(context: ReconcileContext, pod: Pod): Promise<void> {
   const { namespace } = pod.metadata
   for (const [volume, claim] of ephemeralClaims(pod)) {
     const fail = (problem: string) =>
@@ -64,7 +64,7 @@ async function reconcile(context: ControllerContext, pod: Pod): Promise<void> {
     const problem = known && foreignClaimProblem(pod, known)
     if (problem !== undefined) fail(problem)
     try {
-      if (!known) await createOnce(context.create(persistentVolumeClaims, claim))
+      if (!known) await ensureCreated(context.create(persistentVolumeClaims, claim))
     } catch (error) {
       if (!context.signal.aborted) fail(`create PVC ${claim.metadata.name}: ${messageOf(error)}`)
       throw error

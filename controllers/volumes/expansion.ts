@@ -20,7 +20,7 @@ import { isConflict } from '../../lib/api/meta/status.ts'
 import { compareQuantities, formatQuantity, quantityOf, toWhole } from '../../lib/api/meta/quantity.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../lib/api/persisted.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { Controller, ControllerContext } from '../framework/controller.ts'
+import type { ControllerDefinition, ReconcileContext } from '../framework/controller.ts'
 import { setClaimStatus } from './binding.ts'
 import { driverFor } from './driver-choice.ts'
 import { hasOwnSidecar, NoControllerService, type StorageDriver, watchDrivers } from './drivers.ts'
@@ -28,7 +28,7 @@ import { modifyVolume, needsModification } from './modification.ts'
 
 const component = 'volume_expand'
 
-export const volumeExpander: Controller = {
+export const volumeExpander: ControllerDefinition = {
   name: 'persistentvolume-expander-controller',
   callsOutside: true,
   start: (setup) => {
@@ -43,7 +43,7 @@ export const volumeExpander: Controller = {
   },
 }
 
-async function reconcile(context: ControllerContext, claim: PersistentVolumeClaim): Promise<void> {
+async function reconcile(context: ReconcileContext, claim: PersistentVolumeClaim): Promise<void> {
   const volume = context.read(persistentVolumes).get(undefined, claim.spec.volumeName ?? '')
   if (volume === undefined || volume.spec.claimRef?.uid !== claim.metadata.uid) return
 
@@ -79,7 +79,7 @@ function isResizing(claim: PersistentVolumeClaim): boolean {
   )
 }
 
-function reportExternal(context: ControllerContext, claim: PersistentVolumeClaim): void {
+function reportExternal(context: ReconcileContext, claim: PersistentVolumeClaim): void {
   const message = 'waiting for an external controller to expand this PVC'
   context.recorder(component).event(claim, 'Normal', 'ExternalExpanding', message)
 }
@@ -90,7 +90,7 @@ interface Work {
   readonly driver: StorageDriver
 }
 
-async function grow(context: ControllerContext, { claim, volume, driver }: Work): Promise<ExpansionStage> {
+async function grow(context: ReconcileContext, { claim, volume, driver }: Work): Promise<ExpansionStage> {
   const wanted = requestedStorage(claim)
   const { sizeBytes, needsNode } = await driver.expand(volume, toWhole(wanted))
   const size = sizeBytes > toWhole(wanted) ? quantityOf(sizeBytes, 'BinarySI') : wanted

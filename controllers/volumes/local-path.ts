@@ -5,7 +5,7 @@ import { toWhole } from '../../lib/api/meta/quantity.ts'
 import { badRequest } from '../../lib/api/meta/status.ts'
 import { localPathDriver, machineLabel } from '../../lib/api/storage/csi-calls.ts'
 import type { PersistentVolumeSpec } from '../../lib/api/types.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ReconcileContext } from '../framework/controller.ts'
 import { existence } from '../framework/reads.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { callDriver, type StorageDriver } from './drivers.ts'
@@ -17,7 +17,7 @@ const hostnameLabel = 'kubernetes.io/hostname'
  * that machine can use it too, if its access mode allows that. A node may create a disk instead, and the
  * PersistentVolume then has an `fsType`.
  */
-export function localPath(context: ControllerContext): StorageDriver {
+export function localPath(context: ReconcileContext): StorageDriver {
   return {
     refusal: ({ claim, storageClass, node }) => {
       const { selector, volumeMode, dataSource, dataSourceRef } = claim.spec
@@ -76,7 +76,7 @@ export function localPath(context: ControllerContext): StorageDriver {
 }
 
 /** The node that holds a local-path volume, if it still exists. */
-function hostOf(context: ControllerContext, spec: PersistentVolumeSpec | undefined): string | undefined {
+function hostOf(context: ReconcileContext, spec: PersistentVolumeSpec | undefined): string | undefined {
   const [term] = spec?.nodeAffinity?.required?.nodeSelectorTerms ?? []
   const hostname = term?.matchExpressions?.find(({ key }) => key === hostnameLabel)?.values?.[0]
   return hostname && context.read(nodes).only(existence).get(undefined, hostname)?.metadata.name

@@ -5,7 +5,7 @@ import { isConflict, isNotFound } from '../../lib/api/meta/status.ts'
 import type { PersistentVolumeClaim } from '../../lib/api/persisted.ts'
 import { isDriverFailure } from '../../lib/api/storage/csi-calls.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { ControllerContext } from '../framework/controller.ts'
+import type { ReconcileContext } from '../framework/controller.ts'
 import { setClaimStatus } from './binding.ts'
 import { mutableParametersOf, secretOf } from './csi-driver.ts'
 import { callAnywhere, NoControllerService } from './drivers.ts'
@@ -19,7 +19,7 @@ export function needsModification({ spec, status }: PersistentVolumeClaim): bool
   )
 }
 
-export async function modifyVolume(context: ControllerContext, claim: PersistentVolumeClaim): Promise<void> {
+export async function modifyVolume(context: ReconcileContext, claim: PersistentVolumeClaim): Promise<void> {
   const volume = context.read(persistentVolumes).get(undefined, claim.spec.volumeName ?? '')
   if (volume?.spec.claimRef?.uid !== claim.metadata.uid) return
 

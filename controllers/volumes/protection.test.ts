@@ -3,7 +3,7 @@ import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-cla
 import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
 import { pods } from '../../lib/api/core/pod.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
-import { podOf } from '../testing/objects.ts'
+import { testPod } from '../testing/objects.ts'
 import { claimOf, volumeOf } from './objects.fixture.ts'
 import { planProtection, usesClaim } from './protection.ts'
 
@@ -25,12 +25,12 @@ t.test('a terminated pod protects the PVCs that it references, but not its ephem
     { name: 'a', persistentVolumeClaim: { claimName: 'named' } },
     { name: 'b', ephemeral: {} },
   ]
-  const pod = podOf({ name: 'p', nodeName: 'n1', spec: { volumes } })
+  const pod = testPod({ name: 'p', nodeName: 'n1', spec: { volumes } })
   t.ok(usesClaim(pod, 'p-b'))
   const ended = { ...pod, metadata: { ...pod.metadata, deletionTimestamp, deletionGracePeriodSeconds: 0 } }
   t.notOk(usesClaim(ended, 'p-b'))
   t.ok(usesClaim(ended, 'named'))
-  t.notOk(usesClaim(podOf({ name: 'p', spec: { volumes } }), 'named'), 'it has no node yet')
+  t.notOk(usesClaim(testPod({ name: 'p', spec: { volumes } }), 'named'), 'it has no node yet')
   t.end()
 })
 
@@ -45,8 +45,8 @@ t.test('a PVC and its PV are deleted only after their pod', async (t) => {
   const findClaim = () => world.api.get(persistentVolumeClaims, 'default', 'c')
   await world.until(() => findClaim()?.status.phase === 'Bound', 'the claim to be bound')
   const volumes = [{ name: 'd', persistentVolumeClaim: { claimName: 'c' } }]
-  const { uid: _, resourceVersion: __, ...metadata } = podOf({ name: 'user' }).metadata
-  world.api.set(pods, { ...podOf({ name: 'user', nodeName: 'n1', spec: { volumes } }), metadata })
+  const { uid: _, resourceVersion: __, ...metadata } = testPod({ name: 'user' }).metadata
+  world.api.set(pods, { ...testPod({ name: 'user', nodeName: 'n1', spec: { volumes } }), metadata })
   const leave = <T extends { readonly metadata: object }>(object: T): T => ({
     ...object,
     metadata: { ...object.metadata, ...gone },

@@ -7,7 +7,7 @@
 import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
 import { isPodScheduled } from '../../lib/api/core/pod-conditions.ts'
-import { claimNameOf } from '../../lib/api/core/volume-claims.ts'
+import { volumeClaimNameOf } from '../../lib/api/core/volume-claims.ts'
 import { claimProtection, volumeProtection } from '../../lib/api/core/volume-protection.ts'
 import type { Resource } from '../../lib/api/kind.ts'
 import type { Persisted, PersistentVolumeClaim, Pod } from '../../lib/api/persisted.ts'
@@ -18,8 +18,8 @@ import {
 import type { ObjectMeta, Volume } from '../../lib/api/types.ts'
 import { type ApiObject, keyOf } from '../../lib/client/index.ts'
 import type {
-  Controller,
-  ControllerContext,
+  ControllerDefinition,
+  ReconcileContext,
   ControllerSetup,
   ObjectReconciler,
 } from '../framework/controller.ts'
@@ -44,12 +44,12 @@ export function usesClaim(pod: Pod, name: string): boolean {
   const isShutDown =
     pod.metadata.deletionTimestamp !== undefined && pod.metadata.deletionGracePeriodSeconds === 0
   const isUse = (volume: Volume) =>
-    claimNameOf(pod, volume) === name && (volume.ephemeral === undefined || !isShutDown)
+    volumeClaimNameOf(pod, volume) === name && (volume.ephemeral === undefined || !isShutDown)
   return isPodScheduled(pod) && (pod.spec.volumes ?? []).some(isUse)
 }
 
 /** Removes the finalizer from terminating PVCs that no pod uses. */
-export const claimProtectionController: Controller = {
+export const claimProtectionController: ControllerDefinition = {
   name: 'persistentvolumeclaim-protection-controller',
   start: (setup) => {
     watchPodsByClaim(setup)
@@ -63,7 +63,7 @@ export const claimProtectionController: Controller = {
 }
 
 /** Removes the finalizer from terminating PVs that are not bound. */
-export const volumeProtectionController: Controller = {
+export const volumeProtectionController: ControllerDefinition = {
   name: 'persistentvolume-protection-controller',
   start: (setup) =>
     protect(setup, persistentVolumes, {
@@ -74,7 +74,7 @@ export const volumeProtectionController: Controller = {
 }
 
 /** Removes the finalizer from terminating VolumeAttributesClasses that no volume or claim refers to. */
-export const attributesClassProtectionController: Controller = {
+export const attributesClassProtectionController: ControllerDefinition = {
   name: 'volumeattributesclass-protection-controller',
   gate: 'VolumeAttributesClass',
   start: (setup) => {
@@ -104,7 +104,7 @@ function attributesClassesOf({ spec, status }: PersistentVolumeClaim): readonly 
 
 interface Protection<T> extends Pick<ObjectReconciler<T>, 'name' | 'scope'> {
   readonly finalizer: string
-  readonly isUsed: (context: ControllerContext, object: T) => boolean
+  readonly isUsed: (context: ReconcileContext, object: T) => boolean
 }
 
 function protect<T extends ApiObject>(

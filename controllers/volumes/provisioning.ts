@@ -19,8 +19,8 @@ import {
 import { storageClasses } from '../../lib/api/storage/storage-class.ts'
 import type { Node, PersistentVolume, PersistentVolumeClaim, Unsaved } from '../../lib/api/persisted.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { ControllerContext } from '../framework/controller.ts'
-import { createOnce, ignoreNotFound } from '../framework/errors.ts'
+import type { ReconcileContext } from '../framework/controller.ts'
+import { ensureCreated, ignoreNotFound } from '../framework/errors.ts'
 import { driverFor } from './driver-choice.ts'
 import {
   NoControllerService,
@@ -37,7 +37,7 @@ const component = 'persistentvolume-controller'
  * Provisions a volume for a PVC whose plan asks for that.
  * @throws ApiError or NetworkError, which cause a retry
  */
-export async function provision(context: ControllerContext, claim: PersistentVolumeClaim): Promise<void> {
+export async function provision(context: ReconcileContext, claim: PersistentVolumeClaim): Promise<void> {
   if (context.read(persistentVolumes).get(undefined, volumeNameOf(claim))) return
   const className = claimClassOf(claim)
   const storageClass = context.read(storageClasses).get(undefined, className)
@@ -74,7 +74,7 @@ function volumeNameOf({ metadata }: PersistentVolumeClaim): string {
 
 /** External provisioners look for this annotation. Returns whether it was missing. */
 async function noteProvisioner(
-  context: ControllerContext,
+  context: ReconcileContext,
   claim: PersistentVolumeClaim,
   provisioner: string,
 ): Promise<boolean> {
@@ -85,7 +85,7 @@ async function noteProvisioner(
 }
 
 async function makeVolume(
-  context: ControllerContext,
+  context: ReconcileContext,
   driver: StorageDriver,
   request: ProvisionRequest,
 ): Promise<void> {
@@ -112,7 +112,7 @@ async function makeVolume(
     throw error
   }
   const volume = volumeFrom(request, spec)
-  await createOnce(context.create(persistentVolumes, volume))
+  await ensureCreated(context.create(persistentVolumes, volume))
   const message = `Successfully provisioned volume ${request.name}`
   recorder.event(claim, 'Normal', 'ProvisioningSucceeded', message)
 }
@@ -155,7 +155,7 @@ export function volumeFrom(request: ProvisionRequest, made: ProvisionedSpec): Un
 }
 
 /** Removing the selected-node annotation makes the scheduler choose again. */
-async function requestRescheduling(context: ControllerContext, claim: PersistentVolumeClaim): Promise<void> {
+async function requestRescheduling(context: ReconcileContext, claim: PersistentVolumeClaim): Promise<void> {
   const free = withAnnotation(claim, selectedNodeAnnotation, undefined)
   if (free !== claim) await ignoreNotFound(context.update(persistentVolumeClaims, free))
 }
@@ -165,7 +165,7 @@ async function requestRescheduling(context: ControllerContext, claim: Persistent
  * @throws ApiError or NetworkError if the driver fails
  */
 export async function removeStorage(
-  context: ControllerContext,
+  context: ReconcileContext,
   volume: PersistentVolume,
 ): Promise<string | undefined> {
   const { annotations, finalizers = [], deletionTimestamp } = volume.metadata

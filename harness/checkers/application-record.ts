@@ -3,7 +3,7 @@
  */
 import type { FaultKind } from '../../lib/faults/fault.ts'
 import type { WitnessReport } from '../../lib/faults/witness.ts'
-import type { Span } from '../../lib/trace/trace.ts'
+import type { TimeSpan } from '../../lib/trace/trace.ts'
 import type { StepsRecord } from './steps/step-record.ts'
 
 /** All times are on the history's clock. Pods are named as in a schedule, such as `pod/db-0`. */
@@ -14,7 +14,7 @@ export interface ApplicationRecord {
   /** Whether the calls are checked by a model. The run then needs no writes for the check of lost writes. */
   readonly hasModel: boolean
   readonly replicas: readonly string[]
-  readonly attempts: readonly Attempt[]
+  readonly attempts: readonly CallAttempt[]
   /** The longest time that a working client needs between two acknowledgements. */
   readonly silenceMsMax: number
   readonly scheduledFaultCount: number
@@ -85,7 +85,7 @@ export interface TestedRevision {
 }
 
 /** A write, or an operation of the user's model. While it is pending, it is `unknown` and has no error. */
-export interface Attempt {
+export interface CallAttempt {
   readonly client: string
   readonly isWrite: boolean
   readonly callMs: number
@@ -98,7 +98,7 @@ export interface Attempt {
   readonly count?: number
 }
 
-export interface InjectedFault extends Span {
+export interface InjectedFault extends TimeSpan {
   readonly kind: FaultKind
   /** When its injection began, which can be well before it was seen to take effect at `startMs`. */
   readonly dueMs: number

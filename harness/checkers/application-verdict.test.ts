@@ -1,7 +1,7 @@
 /** The table of `application-verdict.ts`, row by row. One fault lasts from 1,000 to 2,000 ms. */
 import t from 'tap'
-import { type Operation, steps } from '../history/history.ts'
-import type { ApplicationRecord, Attempt, InjectedFault, VolumeUse } from './application-record.ts'
+import { type HistoryOperation, steps } from '../history/history.ts'
+import type { ApplicationRecord, CallAttempt, InjectedFault, VolumeUse } from './application-record.ts'
 import { judgeApplication } from './application-verdict.ts'
 
 interface Case extends Partial<ApplicationRecord> {
@@ -30,7 +30,7 @@ const disk: VolumeUse = { replica: 'pod/a', name: 'data', isDisk: true, isWritte
 const scratch: VolumeUse = { ...disk, name: 'scratch', isDisk: false }
 const failure = { atMs: 9000, message: 'refused', isMistake: false }
 
-function attemptAt(callMs: number, more: Partial<Attempt> = {}): Attempt {
+function attemptAt(callMs: number, more: Partial<CallAttempt> = {}): CallAttempt {
   return {
     client: 'a',
     isWrite: true,
@@ -46,7 +46,7 @@ function judge({ writesMs = [900, 1500, 2500], lostMs = [], readMs = 3000, attem
   const ok = { type: 'ok', revision: 0, succeeded: true, results: [] } as const
   const timed = (id: number, callMs: number) => ({ id, client: 'a', callMs, returnMs: callMs + 1 })
   const writes = writesMs.map(
-    (atMs, id): Operation => ({
+    (atMs, id): HistoryOperation => ({
       ...timed(id, atMs),
       request: steps({ type: 'put', key: `${atMs}`, value: '' }),
       outcome: ok,

@@ -24,7 +24,13 @@ import { isDefined } from '../../lib/platform/narrowing.ts'
 import { counted, listed } from '../../lib/trace/wording.ts'
 import { type History, isOk, mayWrite, type OkOperation } from '../history/history.ts'
 import type { ApplicationRecord, ValueSample } from './application-record.ts'
-import { type Coverage, coverageOf, countsAsTested, missingWitnesses, stoppedWrites } from './coverage.ts'
+import {
+  type Coverage,
+  applicationCoverageOf,
+  countsAsTested,
+  missingWitnesses,
+  stoppedWrites,
+} from './coverage.ts'
 import { checkLostWrites } from './lost-writes.ts'
 import { resultsOfSteps, withStepResults } from './steps/step-verdict.ts'
 import { type Verdict, verdictOf, type Violation } from './verdict.ts'
@@ -59,11 +65,11 @@ export function judgeApplication(
     ? verdictOf([], [`the client has a mistake: ${mistake}`])
     : verdictOf(
         [...writes.violations, ...otherValues(facts), ...divergence(facts), ...failedRecovery(facts)],
-        [...new Set([...doubtsOf(facts), ...writes.doubts])],
+        [...new Set([...inconclusiveReasonsOf(facts), ...writes.doubts])],
       )
   const verdict =
     record.steps && !mistake ? withStepResults(ofData, resultsOfSteps(operations, record)) : ofData
-  const coverage = coverageOf(record, verdict)
+  const coverage = applicationCoverageOf(record, verdict)
   const warnings = [...coverage.warnings, ...warningsOf(facts, verdict)]
   return { ...verdict, coverage: { ...coverage, warnings } }
 }
@@ -131,7 +137,7 @@ function failedRecovery({ failure, faults, faultsEndMs, lastRead }: Facts): read
   return [{ checker: 'recovery', message: failure.message, atMs: failure.atMs, operations: [] }]
 }
 
-function doubtsOf(facts: Facts): readonly string[] {
+function inconclusiveReasonsOf(facts: Facts): readonly string[] {
   const { attempts, failure, faults, faultsEndMs, lastRead, replicas } = facts
   // The user of a recorder may inject faults without a schedule.
   const needsFault = facts.driver === 'test' || facts.scheduledFaultCount > 0

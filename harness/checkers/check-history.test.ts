@@ -1,14 +1,14 @@
 import t from 'tap'
 import { type OkOutcome, type Delivery, type History, steps, type WatchRecord } from '../history/history.ts'
 import { checkHistory } from './check-history.ts'
-import { get, put, Script } from './scripted-history.fixture.ts'
+import { get, put, ScriptedHistory } from './scripted-history.fixture.ts'
 import { checkFaultEffects } from './fault-effects.ts'
 
 const done: OkOutcome = { type: 'ok', revision: 0, succeeded: true, results: [] }
 const both = steps(...put('x', '2').success, ...put('y', '2').success)
 const remove = (key: string) => steps({ type: 'delete', key, isPrefix: true })
 /** Revisions 2, 3 and 4. */
-const begun = () => new Script().run(put('x', '1')).run(both).run(put('x', '3')).run(get('x'))
+const begun = () => new ScriptedHistory().run(put('x', '1')).run(both).run(put('x', '3')).run(get('x'))
 const leased = () =>
   begun()
     .note({ type: 'grant', ttlSeconds: 2 }, { ...done, lease: 'L' })
@@ -38,7 +38,7 @@ function watched(
   }
 }
 
-const correct: Readonly<Record<string, Script | History>> = {
+const correct: Readonly<Record<string, ScriptedHistory | History>> = {
   'an unknown write that took effect': begun().run(put('x', '4'), { observed: 'unknown' }).run(get('x')),
   'an unknown write that did not': begun()
     .run(put('x', '4'), { observed: 'unknown', isLost: true })
@@ -59,7 +59,7 @@ const correct: Readonly<Record<string, Script | History>> = {
     .run(get('a/1')),
 }
 
-const wrong: Readonly<Record<string, readonly [Script | History, RegExp]>> = {
+const wrong: Readonly<Record<string, readonly [ScriptedHistory | History, RegExp]>> = {
   'a lost write': [
     begun().run(put('x', '4'), { isLost: true }),
     /witness: an acknowledged write is not in the log/,
@@ -155,7 +155,8 @@ const wrong: Readonly<Record<string, readonly [Script | History, RegExp]>> = {
   ],
 }
 
-const verdictOn = (given: Script | History) => checkHistory(given instanceof Script ? given.history() : given)
+const verdictOn = (given: ScriptedHistory | History) =>
+  checkHistory(given instanceof ScriptedHistory ? given.history() : given)
 
 t.test('correct histories pass', async (t) => {
   for (const [name, given] of Object.entries(correct))
@@ -188,7 +189,7 @@ t.test('a run that tested too little is inconclusive', async (t) => {
     startMs: 0,
     endMs: 1,
   } as const
-  t.equal(verdictOn(new Script()).result, 'unknown')
+  t.equal(verdictOn(new ScriptedHistory()).result, 'unknown')
   t.equal(verdictOn({ ...begun().history(), watches: [] }).result, 'unknown')
   t.equal(checkHistory(stalled).result, 'unknown')
   t.equal(checkHistory(stalled, { isTimeVirtual: true }).result, 'violated')

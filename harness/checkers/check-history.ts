@@ -57,7 +57,7 @@ export function checkHistory(
   ].flatMap(firstOf)
   const atMs = operations.at(-1)?.returnMs ?? 0
   return mergeVerdicts([
-    verdictOf(violations, doubtsOf(history, log)),
+    verdictOf(violations, inconclusiveReasonsOf(history, log)),
     // A failing search is slow, and adds little once a violation is known.
     checkLinearizable(judgedOperations(history, reads), violations.length > 0 ? briefSearch(history) : {}),
     isTimeVirtual
@@ -91,7 +91,7 @@ function firstOf(violations: Iterable<Violation>): readonly Violation[] {
 /** Setup and teardown of a workload alone make fewer writes than this. */
 const writesMin = 3
 
-function doubtsOf({ operations }: History, log: StoreLog): readonly string[] {
+function inconclusiveReasonsOf({ operations }: History, log: StoreLog): readonly string[] {
   const completed = operations.filter(isOk)
   const writes = completed.filter(hasWritten).length
   const unwitnessed = completed.filter(({ outcome }) => outcome.revision > log.endRevision).length

@@ -6,7 +6,7 @@
 import { AssertionFailed, assert, defined, messageOf } from '../../lib/platform/assert.ts'
 import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import {
-  type Exchange,
+  type ValidOperation,
   invalidOperation,
   isAbsent,
   isCompleted,
@@ -18,8 +18,8 @@ import {
 import { requireComparable } from '../history/values.ts'
 import { Budget, type BudgetOptions, inTurns, LimitReached, type Task } from './engine/budget.ts'
 import { findOrder, type SearchResult } from './engine/search.ts'
-import { flawOf } from './engine/verify.ts'
-import { type Explanation, explain, type Refutation } from './explanation.ts'
+import { orderFlawOf } from './engine/verify.ts'
+import { type ViolationExplanation, explain, type Refutation } from './explanation.ts'
 import { ModelSpace } from './model-space.ts'
 import type { AnyModel, CatalogModel, Conflict } from './models/model.ts'
 import { addTo } from './sorted.ts'
@@ -28,13 +28,13 @@ import { findLocalConflict } from './windows.ts'
 
 export type ModelVerdict =
   | { readonly result: 'held' }
-  | ({ readonly result: 'violated' } & Explanation)
+  | ({ readonly result: 'violated' } & ViolationExplanation)
   | { readonly result: 'unknown'; readonly doubt: string }
 
 /** A verdict for a report, which also shows the longest valid order. */
 export type ShownVerdict =
-  | Exclude<ModelVerdict, Explanation>
-  | ({ readonly result: 'violated' } & ReturnType<Explanation['withOrder']>)
+  | Exclude<ModelVerdict, ViolationExplanation>
+  | ({ readonly result: 'violated' } & ReturnType<ViolationExplanation['withOrder']>)
 
 type History = readonly ModelOperation<unknown, unknown>[]
 
@@ -87,13 +87,13 @@ function check(history: History, model: AnyModel, budget: Budget): ModelVerdict 
   return { result: 'held' }
 }
 
-function decisionBytesOf(operations: readonly Exchange[], model: AnyModel): number {
+function decisionBytesOf(operations: readonly ValidOperation[], model: AnyModel): number {
   const bytesOf = isFromCatalog(model) ? model.decisionBytes : undefined
   const partsBytes = bytesOf ? operations.reduce((sum, { input }) => sum + bytesOf(input), 0) : 0
   return Math.max(operations.length * decisionCost.bytes, partsBytes)
 }
 
-function adviceOn(operations: readonly Exchange[], model: AnyModel, budget: Budget): string {
+function adviceOn(operations: readonly ValidOperation[], model: AnyModel, budget: Budget): string {
   const bytes = decisionBytesOf(operations, model)
   if (bytes > budget.memoryBytes)
     return ` to ${bytes} or more, which its ${operations.length} operations need in any order`
@@ -129,14 +129,14 @@ export function isAccepted(operation: History[number], model: AnyModel): boolean
   return typeof parseOperation(operation, 0, model) !== 'string'
 }
 
-function exchangeOf(operation: History[number], id: number, model: AnyModel): Exchange {
+function exchangeOf(operation: History[number], id: number, model: AnyModel): ValidOperation {
   const parsed = parseOperation(operation, id, model)
   if (typeof parsed === 'string') throw invalidOperation(operation, id, parsed)
   return parsed
 }
 
 /** A string completes the sentence "operation 3 …". */
-function parseOperation(operation: History[number], id: number, model: AnyModel): Exchange | string {
+function parseOperation(operation: History[number], id: number, model: AnyModel): ValidOperation | string {
   const malformed = problemOfOperation(operation)
   if (malformed) return malformed
   const { input, restatedInput, callMs, returnMs, index } = operation
@@ -154,7 +154,7 @@ function parseOperation(operation: History[number], id: number, model: AnyModel)
 }
 
 function problemOfValues(
-  exchange: Exchange,
+  exchange: ValidOperation,
   inputFields: Readonly<Record<string, readonly string[]>>,
 ): string | undefined {
   const input: Readonly<Record<string, unknown>> = propertiesOf(exchange.input)
@@ -185,8 +185,12 @@ function problemOfValues(
 }
 
 /** Linearizability is local (Herlihy and Wing 1990), so independent objects are checked separately. */
-function groupsOf(all: readonly Exchange[], history: History, model: AnyModel): (readonly Exchange[])[] {
-  const byKey = new Map<string, Exchange[]>()
+function groupsOf(
+  all: readonly ValidOperation[],
+  history: History,
+  model: AnyModel,
+): (readonly ValidOperation[])[] {
+  const byKey = new Map<string, ValidOperation[]>()
   for (const operation of all)
     if (isCompleted(operation) || !model.isReadOnly?.(operation.input, undefined))
       addTo(byKey, String(history[operation.id]?.key ?? ''), operation)
@@ -196,8 +200,8 @@ function groupsOf(all: readonly Exchange[], history: History, model: AnyModel): 
 }
 
 function* checkGroup(
-  operations: readonly Exchange[],
-  all: readonly Exchange[],
+  operations: readonly ValidOperation[],
+  all: readonly ValidOperation[],
   model: AnyModel,
   budget: Budget,
 ): Task<'verified' | Refutation> {
@@ -248,14 +252,14 @@ function* withWindows(
 }
 
 function verify(
-  order: readonly Exchange[],
-  operations: readonly Exchange[],
+  order: readonly ValidOperation[],
+  operations: readonly ValidOperation[],
   model: AnyModel,
   budget: Budget,
 ): void {
   const instance = isFromCatalog(model) && model.instance?.()
   let state = model.init()
-  const flaw = flawOf(order, operations, ({ input, output }) => {
+  const flaw = orderFlawOf(order, operations, ({ input, output }) => {
     budget.spend(5)
     if (instance) return instance(input, output)
     const result = model.step(state, input, output)

@@ -3,9 +3,9 @@ import { hasHarm, witnessOfKind } from '../../lib/faults/fault.ts'
 import { witnesses } from '../../lib/faults/witness.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { Span } from '../../lib/trace/trace.ts'
-import { byName, duration, listed, moment, patternOf } from '../../lib/trace/wording.ts'
-import type { ApplicationRecord, Attempt, InjectedFault } from './application-record.ts'
+import type { TimeSpan } from '../../lib/trace/trace.ts'
+import { byNaturalOrder, describeDuration, listed, moment, patternOf } from '../../lib/trace/wording.ts'
+import type { ApplicationRecord, CallAttempt, InjectedFault } from './application-record.ts'
 import type { Verdict } from './verdict.ts'
 
 export const periods = ['before', 'during', 'after'] as const
@@ -13,7 +13,7 @@ type Period = (typeof periods)[number]
 
 /** `during` lasts from the start of the first fault to the end of the last. */
 export interface ClientCoverage
-  extends Readonly<Record<Period, Readonly<Record<Attempt['outcome'], number>>>> {
+  extends Readonly<Record<Period, Readonly<Record<CallAttempt['outcome'], number>>>> {
   readonly client: string
   readonly commonestError?: { readonly message: string; readonly count: number }
 }
@@ -21,17 +21,17 @@ export interface ClientCoverage
 export interface Coverage {
   readonly clients: readonly ClientCoverage[]
   /** The longest time in which clients were writing, and no write was acknowledged. */
-  readonly longestOutage: Span
+  readonly longestOutage: TimeSpan
   /** What the faults of this run cannot reveal. */
   readonly limits: readonly string[]
   /** Signs that the test is weaker than it looks. Each asks for a change by the user. */
   readonly warnings: readonly string[]
 }
 
-export function coverageOf(record: ApplicationRecord, { result, violations }: Verdict): Coverage {
+export function applicationCoverageOf(record: ApplicationRecord, { result, violations }: Verdict): Coverage {
   const { attempts, faults } = record
   const span = spanOf(faults)
-  const clients = [...new Set(attempts.map(({ client }) => client))].sort(byName).map((client) => {
+  const clients = [...new Set(attempts.map(({ client }) => client))].sort(byNaturalOrder).map((client) => {
     const own = attempts.filter((attempt) => attempt.client === client)
     const zero = { acknowledged: 0, failed: 0, unknown: 0 }
     const counts = { before: { ...zero }, during: { ...zero }, after: { ...zero } }
@@ -140,34 +140,34 @@ export function stoppedWrites({ attempts, faults, silenceMsMax }: ApplicationRec
   const silenceMs = dueMs - last.returnMs
   if (failures.length <= usualFailures(own) + accidents && silenceMs <= silenceMsMax) return undefined
   const error = commonestErrorOf(failures)
-  return `the writes had stopped ${duration(silenceMs)} before the first fault${error ? `: ${error.message}` : ''}`
+  return `the writes had stopped ${describeDuration(silenceMs)} before the first fault${error ? `: ${error.message}` : ''}`
 }
 
 /** The most failures between two successes. A client that tries each replica in turn always has some. */
-function usualFailures(attempts: readonly Attempt[]): number {
+function usualFailures(attempts: readonly CallAttempt[]): number {
   const successes = attempts
     .map((attempt, index) => (isAcknowledged(attempt) ? index : undefined))
     .filter(isDefined)
   return successes.reduce((most, index, at) => Math.max(most, index - (successes[at - 1] ?? index) - 1), 0)
 }
 
-function spanOf(faults: readonly Span[]): Span {
+function spanOf(faults: readonly TimeSpan[]): TimeSpan {
   return {
     startMs: Math.min(...faults.map(({ startMs }) => startMs)),
     endMs: Math.max(...faults.map(({ endMs }) => endMs)),
   }
 }
 
-function periodOf({ callMs, returnMs }: Attempt, { startMs, endMs }: Span): Period {
+function periodOf({ callMs, returnMs }: CallAttempt, { startMs, endMs }: TimeSpan): Period {
   return returnMs < startMs ? 'before' : callMs <= endMs ? 'during' : 'after'
 }
 
-function isAcknowledged({ outcome }: Attempt): boolean {
+function isAcknowledged({ outcome }: CallAttempt): boolean {
   return outcome === 'acknowledged'
 }
 
 /** Errors that differ only in a value or a port count as one. */
-function commonestErrorOf(attempts: readonly Attempt[]): ClientCoverage['commonestError'] {
+function commonestErrorOf(attempts: readonly CallAttempt[]): ClientCoverage['commonestError'] {
   const errors = new Map<string, { readonly message: string; readonly count: number }>()
   for (const message of attempts.map(({ error }) => error).filter(isDefined))
     errors.set(patternOf(message), { message, count: (errors.get(patternOf(message))?.count ?? 0) + 1 })
@@ -175,7 +175,7 @@ function commonestErrorOf(attempts: readonly Attempt[]): ClientCoverage['commone
 }
 
 /** An outage begins with the first call after a success, so a pause of the clients is none. */
-function longestOutageOf(attempts: readonly Attempt[]): Span {
+function longestOutageOf(attempts: readonly CallAttempt[]): TimeSpan {
   const writes = attempts.filter(({ isWrite }) => isWrite).sort((a, b) => a.returnMs - b.returnMs)
   let successMs = -Infinity
   let startMs = Infinity

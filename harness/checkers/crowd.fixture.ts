@@ -4,11 +4,11 @@
  */
 import { seededRandom } from '../../lib/platform/random.ts'
 import { steps, type Transaction } from '../history/history.ts'
-import { get, put, Script } from './scripted-history.fixture.ts'
+import { get, put, ScriptedHistory } from './scripted-history.fixture.ts'
 
-export function crowd(operations: number): Script {
+export function crowd(operations: number): ScriptedHistory {
   const random = seededRandom(1n)
-  const script = new Script()
+  const script = new ScriptedHistory()
   for (let index = 0; index < operations; index += 1) {
     const key = `r/${random.int(8)}`
     const value = `v${index}`

@@ -2,14 +2,14 @@
 import { defined } from '../../lib/platform/assert.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Linearization } from '../../lib/trace/trace.ts'
-import { byReturn, isCompleted, isPending, nameOf, shortText } from '../history/model-operation.ts'
+import { byReturn, isCompleted, isPending, operationNameOf, shortText } from '../history/model-operation.ts'
 import type { Budget, Task } from './engine/budget.ts'
 import { findConflict } from './engine/conflict.ts'
 import { byDue } from './engine/frontier.ts'
 import { findOrder, type SearchResult } from './engine/search.ts'
 import type { HistorySpace } from './engine/space.ts'
 import { ModelSpace } from './model-space.ts'
-import type { Conflict, Problem } from './models/model.ts'
+import type { Conflict, ModelProblem } from './models/model.ts'
 
 interface FailedSearch<Space = ModelSpace> {
   readonly space: Space
@@ -28,7 +28,7 @@ export interface Blame {
   readonly hasReason: boolean
 }
 
-export interface Explanation extends Blame {
+export interface ViolationExplanation extends Blame {
   /**
    * Adds the longest valid order, if a short search finds it. The result then blames the operation at which
    * that order ends, which in a history with several violations can be an earlier one.
@@ -41,7 +41,11 @@ const effort = { searchSteps: 50_000, conflictSteps: 500_000, stepsPerOperation:
 /** The search of more operations would take much memory, and hardly ever end within `effort`. */
 const searchedOperationsMax = 200_000
 
-export function explain(refutation: Refutation, original: Problem, budget: Budget): Explanation {
+export function explain(
+  refutation: Refutation,
+  original: ModelProblem,
+  budget: Budget,
+): ViolationExplanation {
   const until = (steps: number): number =>
     budget.steps + Math.min(effort.stepsMax, steps + effort.stepsPerOperation * original.operations.length)
   const searchOriginal = (): FailedSearch | undefined =>
@@ -52,7 +56,7 @@ export function explain(refutation: Refutation, original: Problem, budget: Budge
     blameOfSearch(failed, original, (stuck) =>
       findConflict(failed.space, stuck, budget, until(effort.conflictSteps)),
     )
-  const explanationOf = (blame: Blame, searched: () => FailedSearch | undefined): Explanation => ({
+  const explanationOf = (blame: Blame, searched: () => FailedSearch | undefined): ViolationExplanation => ({
     ...blame,
     withOrder: () => {
       const failed = searched()
@@ -79,7 +83,7 @@ export function explain(refutation: Refutation, original: Problem, budget: Budge
   return explanationOf(blameSearch(exact), hasOriginalStates ? () => ({ space, search }) : searchOriginal)
 }
 
-function blameOfConflict({ conflict, reason }: Conflict, original: Problem, lastId?: number): Blame {
+function blameOfConflict({ conflict, reason }: Conflict, original: ModelProblem, lastId?: number): Blame {
   const sorted = [...conflict.filter(isPending), ...conflict.filter(isCompleted).sort(byReturn)]
   const others = new Set(sorted.filter(({ id }) => id !== lastId).map(({ id }) => id))
   const ids = lastId === undefined ? [...others] : [...others, lastId]
@@ -88,7 +92,7 @@ function blameOfConflict({ conflict, reason }: Conflict, original: Problem, last
 
 function blameOfSearch(
   { space, search }: FailedSearch<HistorySpace>,
-  original: Problem,
+  original: ModelProblem,
   reduce: (stuck: NonNullable<SearchResult['stuck']>) => readonly number[] | undefined,
 ): Blame {
   const stuck = defined(search.stuck, 'the operation at which the search ended')
@@ -118,16 +122,16 @@ function conflictUpToStuck({
   return decision && 'conflict' in decision ? decision : undefined
 }
 
-function unexplained(ids: readonly number[], original: Problem): string {
+function unexplained(ids: readonly number[], original: ModelProblem): string {
   return `no order of the operations explains the response to ${lastName(ids, original)}`
 }
 
-function lastName(ids: readonly number[], { operations }: Problem): string {
+function lastName(ids: readonly number[], { operations }: ModelProblem): string {
   const last = defined(ids.at(-1), 'a conflicting operation')
-  return nameOf(operations.find(({ id }) => id === last) ?? {}, last)
+  return operationNameOf(operations.find(({ id }) => id === last) ?? {}, last)
 }
 
-function* searchAgain(problem: Problem, budget: Budget): Task<FailedSearch> {
+function* searchAgain(problem: ModelProblem, budget: Budget): Task<FailedSearch> {
   const space = new ModelSpace(problem, budget)
   const search = yield* findOrder(space, budget)
   if (!search.stuck)

@@ -1,8 +1,8 @@
 /** Finds two operations whose revisions contradict real time. No conflict has fewer operations. */
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { describeEntries } from '../history/describe.ts'
-import { branchOf, covers, hasWritten, type Keys, type OkOperation } from '../history/history.ts'
-import { partsOf } from './partition.ts'
+import { branchOf, selectsKey, hasWritten, type KeySelector, type OkOperation } from '../history/history.ts'
+import { keySelectorsOf } from './partition.ts'
 import { orderShownMax, type Violation } from './verdict.ts'
 
 /** A read that misses a write is the clearest inversion, so this many inversions are searched for one. */
@@ -30,14 +30,18 @@ export function findInversion(
     operations: [early.id, late.id],
     order: completed
       .slice(0, completed.indexOf(early) + 1)
-      .filter((each) => each === early || (!misplaced.has(each) && overlap(partsOf(each), partsOf(late))))
+      .filter(
+        (each) =>
+          each === early || (!misplaced.has(each) && overlap(keySelectorsOf(each), keySelectorsOf(late))),
+      )
       .slice(-orderShownMax)
       .map(({ id }) => id),
   })
   for (const { late, index } of inversions.slice(0, candidatesMax)) {
     if (hasWritten(late)) continue
     const missed = completed.find(
-      (each, at) => at > index && each.returnMs < late.callMs && overlap(writesOf(each), partsOf(late)),
+      (each, at) =>
+        at > index && each.returnMs < late.callMs && overlap(writesOf(each), keySelectorsOf(late)),
     )
     const read = describeEntries(late.outcome.results.flat())
     if (missed) return violation(missed, late, `so it must see that write, but it read the older ${read}`)
@@ -46,13 +50,13 @@ export function findInversion(
   return first && violation(first.early, first.late, 'and was served before it')
 }
 
-function writesOf({ request, outcome }: OkOperation): readonly Keys[] {
-  return branchOf(request, outcome.succeeded).flatMap((step, index): readonly Keys[] => {
+function writesOf({ request, outcome }: OkOperation): readonly KeySelector[] {
+  return branchOf(request, outcome.succeeded).flatMap((step, index): readonly KeySelector[] => {
     if (step.type === 'put') return [step]
     return step.type === 'delete' ? (outcome.results[index] ?? []) : []
   })
 }
 
-function overlap(these: readonly Keys[], those: readonly Keys[]): boolean {
-  return these.some((a) => those.some((b) => covers(a, b.key) || covers(b, a.key)))
+function overlap(these: readonly KeySelector[], those: readonly KeySelector[]): boolean {
+  return these.some((a) => those.some((b) => selectsKey(a, b.key) || selectsKey(b, a.key)))
 }

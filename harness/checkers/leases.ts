@@ -3,17 +3,17 @@
  * that it never reappears. Expiry is a liveness property: the workload waits for expiry and otherwise records
  * a stall.
  */
-import { branchOf, type History, hasWritten, isOk, type Operation } from '../history/history.ts'
+import { branchOf, type History, hasWritten, isOk, type HistoryOperation } from '../history/history.ts'
 import { addTo } from './sorted.ts'
 import type { StoreLog } from './store-log.ts'
 import type { Violation } from './verdict.ts'
 import { leaseEndedBy } from './witness.ts'
 
 interface Lease {
-  readonly grant: Operation
+  readonly grant: HistoryOperation
   /** The lease cannot have expired before this time. */
   readonly safeUntilMs: number
-  readonly revokes: Operation[]
+  readonly revokes: HistoryOperation[]
 }
 
 /** The store counts whole milliseconds, and each new leader rounds again. */
@@ -38,7 +38,7 @@ export function* checkLeases(history: History, log: StoreLog, clockRateMax: numb
   yield* checkLog(history, log, leases)
 }
 
-function violation(message: string, atMs: number, ...operations: readonly Operation[]): Violation {
+function violation(message: string, atMs: number, ...operations: readonly HistoryOperation[]): Violation {
   return { checker: 'leases', message, atMs, operations: operations.map(({ id }) => id) }
 }
 
@@ -73,7 +73,7 @@ function* checkResponses(history: History, leases: ReadonlyMap<string, Lease>): 
 }
 
 /** The leases that a linearizable request uses or finds on a key. */
-function leasesNamedBy({ request, outcome }: Operation): readonly string[] {
+function leasesNamedBy({ request, outcome }: HistoryOperation): readonly string[] {
   if (request.type === 'revoke') return [request.lease]
   if (request.type !== 'txn') return []
   const ids: string[] = []

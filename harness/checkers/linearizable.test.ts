@@ -2,10 +2,16 @@ import fc from 'fast-check'
 import t from 'tap'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
-import { type Guard, type History, type Operation, type Step, steps } from '../history/history.ts'
+import {
+  type TransactionGuard,
+  type History,
+  type HistoryOperation,
+  type TransactionStep,
+  steps,
+} from '../history/history.ts'
 import { crowd } from './crowd.fixture.ts'
 import { checkLinearizable } from './linearizable.ts'
-import { get, put, Script } from './scripted-history.fixture.ts'
+import { get, put, ScriptedHistory } from './scripted-history.fixture.ts'
 import { storeLogOf } from './store-log.ts'
 import { checkWitness } from './witness.ts'
 
@@ -15,7 +21,7 @@ type Cells = Readonly<Record<string, { readonly value: string; readonly modRevis
  * A reference implementation that tries every order, and every revision for an unknown write. It shares no
  * code with the checkers.
  */
-function bruteForce(left: readonly Operation[], cells: Cells = {}, revision = 0): boolean {
+function bruteForce(left: readonly HistoryOperation[], cells: Cells = {}, revision = 0): boolean {
   const responses = left
     .map(({ outcome, returnMs }) => (outcome.type === 'ok' ? { ...outcome, returnMs } : undefined))
     .filter(isDefined)
@@ -81,15 +87,15 @@ type Turns = typeof turns extends fc.Arbitrary<infer T> ? T : never
 
 /** Without revisions, values repeat. */
 function historyOf(given: Turns, hasRevisions: boolean): History {
-  const list: Step = { type: 'get', key: '', isPrefix: true }
+  const list: TransactionStep = { type: 'get', key: '', isPrefix: true }
   // Revisions tie all keys together, and so does this read.
-  const script = hasRevisions ? new Script().run(steps(list)) : new Script()
+  const script = hasRevisions ? new ScriptedHistory().run(steps(list)) : new ScriptedHistory()
   let lastRevision = 0
   given.forEach(({ key, body, guard, otherwise, fate, lie, earlyMs, lateMs, gap }, index) => {
     const value = `v${hasRevisions ? index : index % 3}`
-    const write: Step = { type: 'put', key, value, isBlind: true }
-    const read: Step = { type: 'get', key }
-    const bodies: readonly Step[][] = [
+    const write: TransactionStep = { type: 'put', key, value, isBlind: true }
+    const read: TransactionStep = { type: 'get', key }
+    const bodies: readonly TransactionStep[][] = [
       [read],
       [list],
       [write],
@@ -101,7 +107,7 @@ function historyOf(given: Turns, hasRevisions: boolean): History {
         { ...write, key: 'b' },
       ],
     ]
-    const guards: readonly Guard[] = [
+    const guards: readonly TransactionGuard[] = [
       { key, modRevision: 0 },
       { key, modRevision: lastRevision },
       { key, value: `v${Math.max(0, index - 1)}` },
@@ -126,7 +132,7 @@ function historyOf(given: Turns, hasRevisions: boolean): History {
   return script.history()
 }
 
-function withoutRevisions(operations: readonly Operation[]): readonly Operation[] {
+function withoutRevisions(operations: readonly HistoryOperation[]): readonly HistoryOperation[] {
   return operations.map((each) =>
     each.outcome.type === 'ok' ? { ...each, outcome: { ...each.outcome, revision: 0 } } : each,
   )
@@ -170,13 +176,13 @@ t.test(
     const list = steps({ type: 'get', key: 'l/', isPrefix: true })
     const remove = (key: string) => steps({ type: 'delete', key, isPrefix: true })
     const leased = () =>
-      new Script()
+      new ScriptedHistory()
         .run(put('l/a', '1', 'L'))
         .run(put('l/b', '2', 'L'))
         .run(put('l/c', '3'))
     const expired = () =>
       leased().background(steps({ type: 'delete', key: 'l/', isPrefix: true, lease: 'L' }))
-    const resultOf = (script: Script) => checkLinearizable(script.history().operations).result
+    const resultOf = (script: ScriptedHistory) => checkLinearizable(script.history().operations).result
     t.equal(resultOf(expired().run(list)), 'held')
     t.equal(resultOf(leased().background(remove('l/a')).run(list)), 'violated', 'one key is left')
     t.equal(
@@ -200,13 +206,13 @@ t.test(
 t.test('a list of many leases neither slows the search nor hides a wrong key', async (t) => {
   const list = steps({ type: 'get', key: 'l/', isPrefix: true })
   const scriptOf = () => {
-    const script = new Script()
+    const script = new ScriptedHistory()
     for (let n = 0; n < 60; n += 1) script.run(put(`l/${n}/a`, `${n}`, `L${n}`))
     for (let n = 0; n < 60; n += 2)
       script.background(steps({ type: 'delete', key: 'l/', isPrefix: true, lease: `L${n}` }))
     return script.run(list)
   }
-  const resultOf = (script: Script) =>
+  const resultOf = (script: ScriptedHistory) =>
     checkLinearizable(script.history().operations, { stepsMax: 20_000 }).result
   t.equal(resultOf(scriptOf()), 'held')
   t.equal(
@@ -221,7 +227,7 @@ t.test('a list of many leases neither slows the search nor hides a wrong key', a
 
 t.test('an unknown write that nobody saw can attach a key to a lease, which then deletes it', async (t) => {
   const resultOf = (lease: string | undefined) => {
-    const script = new Script()
+    const script = new ScriptedHistory()
       .run(put('l/a', '1'))
       .run(put('l/a', '2', lease), { observed: 'unknown' })
       .background(steps({ type: 'delete', key: 'l/a' }))
@@ -239,7 +245,7 @@ t.test('hints end the search among many concurrent blind writes, and do not chan
     request: steps({ type: 'put', key: 'a', value: `${hint}`, isBlind: true }),
     outcome: { ...done, results: [[]] },
   })
-  const historyOf = (...values: string[]): readonly Operation[] => {
+  const historyOf = (...values: string[]): readonly HistoryOperation[] => {
     const reads = values.map((value, at) => ({
       ...{ client: 'reader', callMs: 300 + 10 * at, returnMs: 305 + 10 * at },
       request: steps({ type: 'get', key: 'a' }),

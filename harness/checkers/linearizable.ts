@@ -5,10 +5,10 @@
  */
 import { assert, defined } from '../../lib/platform/assert.ts'
 import { describeEntries } from '../history/describe.ts'
-import type { Entry, Keys, Operation } from '../history/history.ts'
+import type { KeyEntry, KeySelector, HistoryOperation } from '../history/history.ts'
 import {
   Budget,
-  defaultLimits,
+  defaultSearchLimits,
   inTurns,
   LimitReached,
   type SearchLimits,
@@ -16,11 +16,11 @@ import {
 } from './engine/budget.ts'
 import { findOrder, type SearchResult } from './engine/search.ts'
 import { illegal } from './engine/space.ts'
-import { flawOf } from './engine/verify.ts'
+import { orderFlawOf } from './engine/verify.ts'
 import { findInversion } from './inversion.ts'
-import { type Partition, partitionsOf, partsOf } from './partition.ts'
+import { type KeyPartition, partitionsOf, keySelectorsOf } from './partition.ts'
 import { StoreSpace } from './store-space.ts'
-import type { State } from './transaction.ts'
+import type { EntryLookup } from './transaction.ts'
 import { mergeVerdicts, orderShownMax, type Verdict, verdictOf, type Violation } from './verdict.ts'
 
 /**
@@ -28,7 +28,7 @@ import { mergeVerdicts, orderShownMax, type Verdict, verdictOf, type Violation }
  * revisions if every response has one. A guard may only name revisions that appear in a response.
  */
 export function checkLinearizable(
-  operations: readonly Operation[],
+  operations: readonly HistoryOperation[],
   limits: Pick<SearchLimits, 'stepsMax'> = {},
 ): Verdict {
   const budget = new Budget({ ...limitsFor(operations), ...limits })
@@ -50,14 +50,14 @@ export function checkLinearizable(
 }
 
 /** A run has no option for the limits of the search, so the limits grow with the history. */
-export function limitsFor({ length }: readonly Operation[]): SearchLimits {
+export function limitsFor({ length }: readonly HistoryOperation[]): SearchLimits {
   return {
-    stepsMax: defaultLimits.stepsMax + 1000 * length,
-    memoryBytes: defaultLimits.memoryBytes + 2000 * length,
+    stepsMax: defaultSearchLimits.stepsMax + 1000 * length,
+    memoryBytes: defaultSearchLimits.memoryBytes + 2000 * length,
   }
 }
 
-function* checkPartition(partition: Partition, budget: Budget): Task<Violation | undefined> {
+function* checkPartition(partition: KeyPartition, budget: Budget): Task<Violation | undefined> {
   const hasHints = partition.completed.some(({ hint }) => hint !== undefined)
   let space = new StoreSpace(partition, budget, hasHints)
   const inversion = findInversion(space.completed, space.firstToReturn)
@@ -79,7 +79,7 @@ function verify(space: StoreSpace, { order }: SearchResult): void {
   })
   let state = 0
   const placed = order.map(({ index }) => defined(all[index], 'operation', index))
-  const flaw = flawOf(placed, all, (operation) => (state = space.step(state, operation)) !== illegal)
+  const flaw = orderFlawOf(placed, all, (operation) => (state = space.step(state, operation)) !== illegal)
   assert(flaw === undefined, `the order that was found ${flaw}`)
 }
 
@@ -89,9 +89,10 @@ function violationOf(space: StoreSpace, { order, isLongest, ...search }: SearchR
   const message = `no order of the operations explains the response to #${stuck.id}`
   const violation = { checker: 'linearizable', message, atMs: stuck.returnMs, operations: [stuck.id] }
   if (!isLongest) return violation
-  const heldAfter = (at: number) => entriesOf(partsOf(stuck), space.stateOf(order[at]?.state ?? 0))
+  const heldAfter = (at: number) =>
+    selectedEntriesOf(keySelectorsOf(stuck), space.stateOf(order[at]?.state ?? 0))
   const held = heldAfter(order.length - 1)
-  const writer = order.findLast((_, at) => !areSameEntries(heldAfter(at - 1), held))
+  const writer = order.findLast((_, at) => !areSameKeyEntries(heldAfter(at - 1), held))
   return {
     ...violation,
     message: `${message}: in the longest valid order, its keys hold ${describeEntries(held)}`,
@@ -100,13 +101,13 @@ function violationOf(space: StoreSpace, { order, isLongest, ...search }: SearchR
   }
 }
 
-export function entriesOf(parts: readonly Keys[], state: State): readonly Entry[] {
+export function selectedEntriesOf(parts: readonly KeySelector[], state: EntryLookup): readonly KeyEntry[] {
   return [...new Set(parts.flatMap(state))].sort((a, b) => (a.key < b.key ? -1 : 1))
 }
 
 /** Compares what `describeEntries` shows. */
-export function areSameEntries(these: readonly Entry[], those: readonly Entry[]): boolean {
-  const isSame = ({ key, value, modRevision }: Entry, at: number): boolean =>
+export function areSameKeyEntries(these: readonly KeyEntry[], those: readonly KeyEntry[]): boolean {
+  const isSame = ({ key, value, modRevision }: KeyEntry, at: number): boolean =>
     those[at]?.key === key && those[at].value === value && those[at].modRevision === modRevision
   return these.length === those.length && these.every(isSame)
 }

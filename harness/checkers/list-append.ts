@@ -7,7 +7,7 @@
  */
 import { defined } from '../../lib/platform/assert.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import { branchOf, isOk, type Operation } from '../history/history.ts'
+import { branchOf, isOk, type HistoryOperation } from '../history/history.ts'
 import { listKeys } from '../history/traffic.ts'
 import { DependencyGraph, realTimeText } from './dependency-graph.ts'
 import { addTo } from './sorted.ts'
@@ -15,21 +15,25 @@ import type { Violation } from './verdict.ts'
 
 /** A list of comma-separated elements that an operation read or successfully wrote. */
 interface ListObservation {
-  readonly operation: Operation
+  readonly operation: HistoryOperation
   readonly value: string
   readonly isRead: boolean
 }
 
 const labels = ['appended before', 'was read by', 'missed the append of'] as const
-type Link = (from: Operation | undefined, label: (typeof labels)[number], to: Operation | undefined) => void
+type Link = (
+  from: HistoryOperation | undefined,
+  label: (typeof labels)[number],
+  to: HistoryOperation | undefined,
+) => void
 
-export function* checkListAppend(operations: readonly Operation[]): Generator<Violation> {
+export function* checkListAppend(operations: readonly HistoryOperation[]): Generator<Violation> {
   const writers = writersOf(operations)
   const graph = new DependencyGraph(operations)
   const vertices = new Map(operations.map((operation, vertex) => [operation, vertex]))
-  const vertexOf = (operation: Operation): number => defined(vertices.get(operation), 'an operation')
-  const operationAt = (vertex: number): Operation => defined(operations[vertex], 'an operation')
-  const linked = new Set<Operation>()
+  const vertexOf = (operation: HistoryOperation): number => defined(vertices.get(operation), 'an operation')
+  const operationAt = (vertex: number): HistoryOperation => defined(operations[vertex], 'an operation')
+  const linked = new Set<HistoryOperation>()
   const link: Link = (from, label, to) => {
     if (!from || !to || from === to) return
     graph.addEdge(vertexOf(from), vertexOf(to), labels.indexOf(label))
@@ -64,7 +68,7 @@ export function* checkListAppend(operations: readonly Operation[]): Generator<Vi
   )
 }
 
-function violation(message: string, operations: readonly Operation[]): Violation {
+function violation(message: string, operations: readonly HistoryOperation[]): Violation {
   const atMs = Math.max(...operations.map(({ returnMs }) => returnMs))
   return { checker: 'list-append', message, atMs, operations: operations.map(({ id }) => id) }
 }
@@ -73,8 +77,8 @@ const isList = ({ key }: { readonly key: string }): boolean => key.startsWith(li
 const elementsOf = (value: string): readonly string[] => (value === '' ? [] : value.split(','))
 
 /** By key and element, the operation that appended it, or may have. */
-function writersOf(operations: readonly Operation[]): ReadonlyMap<string, Operation> {
-  const writers = new Map<string, Operation>()
+function writersOf(operations: readonly HistoryOperation[]): ReadonlyMap<string, HistoryOperation> {
+  const writers = new Map<string, HistoryOperation>()
   for (const operation of operations) {
     const { request, outcome } = operation
     if (request.type !== 'txn' || outcome.type === 'failed') continue
@@ -85,7 +89,9 @@ function writersOf(operations: readonly Operation[]): ReadonlyMap<string, Operat
   return writers
 }
 
-function sightingsOf(operations: readonly Operation[]): ReadonlyMap<string, readonly ListObservation[]> {
+function sightingsOf(
+  operations: readonly HistoryOperation[],
+): ReadonlyMap<string, readonly ListObservation[]> {
   const sightings = new Map<string, ListObservation[]>()
   for (const operation of operations.filter(isOk)) {
     const { request, outcome } = operation
@@ -104,7 +110,7 @@ function sightingsOf(operations: readonly Operation[]): ReadonlyMap<string, read
 /** `order` holds the writers of one list's elements. */
 function addDependencies(
   link: Link,
-  order: readonly Operation[],
+  order: readonly HistoryOperation[],
   sightings: readonly ListObservation[],
 ): void {
   order.forEach((writer, index) => link(writer, 'appended before', order[index + 1]))

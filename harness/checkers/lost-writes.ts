@@ -2,11 +2,11 @@
  * Finds acknowledged writes that the last read lacks, as Jepsen's set checker does. Each write adds a key of
  * its own, so no order has to be searched, and a write with an unknown outcome is right either way.
  */
-import { isOk, mayWrite, type OkOperation, type Operation } from '../history/history.ts'
+import { isOk, mayWrite, type OkOperation, type HistoryOperation } from '../history/history.ts'
 import { type Verdict, verdictOf } from './verdict.ts'
 
 /** The violation lists every lost write, and then the read. */
-export function checkLostWrites(operations: readonly Operation[]): Verdict {
+export function checkLostWrites(operations: readonly HistoryOperation[]): Verdict {
   const completed = operations.filter(isOk)
   const writes = completed.filter(({ request }) => mayWrite(request))
   const read = completed.findLast(({ request }) => !mayWrite(request))

@@ -1,16 +1,16 @@
 /** Presents a model to the search: numbers its states, and checks that it keeps its contract. */
 import { defined, messageOf } from '../../lib/platform/assert.ts'
-import { type Exchange, shortText } from '../history/model-operation.ts'
+import { type ValidOperation, shortText } from '../history/model-operation.ts'
 import { exactText, valueText } from '../history/values.ts'
 import { type Budget, LimitReached } from './engine/budget.ts'
-import { type Candidate, type HistorySpace, illegal, type Placed } from './engine/space.ts'
+import { type CandidateOperation, type HistorySpace, illegal, type Placed } from './engine/space.ts'
 import { TupleTable } from './engine/tuple-table.ts'
-import type { AnyModel, Problem } from './models/model.ts'
+import type { AnyModel, ModelProblem } from './models/model.ts'
 
 export class ModelSpace implements HistorySpace {
   readonly model: AnyModel
-  readonly operations: readonly Exchange[]
-  readonly candidates: readonly Candidate[]
+  readonly operations: readonly ValidOperation[]
+  readonly candidates: readonly CandidateOperation[]
   /** By number. */
   readonly states: unknown[] = []
   readonly #budget: Budget
@@ -24,7 +24,7 @@ export class ModelSpace implements HistorySpace {
   readonly #stepResults: number[] = []
   #stateBytes = 0
 
-  constructor({ model, operations }: Problem, budget: Budget) {
+  constructor({ model, operations }: ModelProblem, budget: Budget) {
     this.model = model
     this.operations = operations
     this.#budget = budget
@@ -47,14 +47,14 @@ export class ModelSpace implements HistorySpace {
   }
 
   /** @throws RangeError if the model throws or breaks its contract */
-  step(state: number, { index, kind }: Candidate): number {
+  step(state: number, { index, kind }: CandidateOperation): number {
     if (this.#texts[state] === undefined) return this.#compute(state, index)
     this.#stepKey[0] = state
     this.#stepKey[1] = kind
     return (this.#stepResults[this.#steps.numberOf(this.#stepKey)] ??= this.#compute(state, index))
   }
 
-  orderOf(placed: readonly Placed[]): readonly Exchange[] {
+  orderOf(placed: readonly Placed[]): readonly ValidOperation[] {
     return placed.map(({ index }) => defined(this.operations[index], 'operation', index))
   }
 

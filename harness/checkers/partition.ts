@@ -6,18 +6,18 @@ import { isDefined } from '../../lib/platform/narrowing.ts'
 import {
   type OkOperation,
   branchOf,
-  covers,
+  selectsKey,
   isOk,
-  type Keys,
+  type KeySelector,
   mayWrite,
-  type Operation,
+  type HistoryOperation,
   type Put,
   steps,
   type Transaction,
 } from '../history/history.ts'
-import { addTo, keysIn } from './sorted.ts'
+import { addTo, selectedKeys } from './sorted.ts'
 
-type Transacted = Operation & { readonly request: Transaction }
+type Transacted = HistoryOperation & { readonly request: Transaction }
 
 /** A write of unknown outcome. */
 export interface Possible {
@@ -26,7 +26,7 @@ export interface Possible {
   readonly revision: number
 }
 
-export interface Partition {
+export interface KeyPartition {
   /** Sorted. */
   readonly keys: readonly string[]
   readonly completed: readonly OkOperation[]
@@ -36,7 +36,7 @@ export interface Partition {
   readonly isAmbiguous: boolean
 }
 
-export function partitionsOf(operations: readonly Operation[]): readonly Partition[] {
+export function partitionsOf(operations: readonly HistoryOperation[]): readonly KeyPartition[] {
   const relevant = operations.filter(
     (operation): operation is Transacted =>
       isOk(operation) ||
@@ -47,9 +47,10 @@ export function partitionsOf(operations: readonly Operation[]): readonly Partiti
   const lists = new Set(listsOfLeases(relevant))
   const others = relevant.filter((operation) => !lists.has(operation))
   const listed = [...lists].flatMap(({ outcome }) => (outcome.type === 'ok' ? outcome.results.flat() : []))
-  const groups = new KeyGroups([...others.map(partsOf), ...listed.map(({ key }) => [{ key }])])
+  const groups = new KeyGroups([...others.map(keySelectorsOf), ...listed.map(({ key }) => [{ key }])])
   const byRoot = new Map<string, Transacted[]>()
-  for (const operation of others) addTo(byRoot, groups.rootOf(partsOf(operation)[0]?.key ?? ''), operation)
+  for (const operation of others)
+    addTo(byRoot, groups.rootOf(keySelectorsOf(operation)[0]?.key ?? ''), operation)
   const keysByRoot = new Map<string, string[]>()
   for (const key of groups.keys) addTo(keysByRoot, groups.rootOf(key), key)
   return [...new Set([...byRoot.keys(), ...keysByRoot.keys()])].map((root) => {
@@ -70,12 +71,13 @@ function listsOfLeases(operations: readonly Transacted[]): readonly Transacted[]
     const [step] = success
     if (guards.length > 0 || success.length > 1 || step?.type !== 'get' || !step.isPrefix || step.limit)
       return false
-    return new Set(leased.filter(({ key }) => covers(step, key)).map(({ lease }) => lease)).size > 1
+    return new Set(leased.filter(({ key }) => selectsKey(step, key)).map(({ lease }) => lease)).size > 1
   })
 }
 
 function shareOf(list: Transacted, keys: readonly string[]): readonly Transacted[] {
-  if (!isOk(list) || !partsOf(list).some((part) => keys.some((key) => covers(part, key)))) return []
+  if (!isOk(list) || !keySelectorsOf(list).some((part) => keys.some((key) => selectsKey(part, key))))
+    return []
   const results = list.outcome.results.map((entries) => entries.filter(({ key }) => keys.includes(key)))
   return [{ ...list, outcome: { ...list.outcome, results } }]
 }
@@ -100,7 +102,9 @@ function expiriesIn(group: readonly Transacted[]): readonly Transacted[] {
 }
 
 /** Everything in a transaction that names keys. */
-export function partsOf({ request: { guards, success, failure } }: Transacted): readonly Keys[] {
+export function keySelectorsOf({
+  request: { guards, success, failure },
+}: Transacted): readonly KeySelector[] {
   return guards.length === 0 ? success : [...guards, ...success, ...failure]
 }
 
@@ -114,7 +118,7 @@ export class KeyGroups {
   readonly #parents = new Map<string, string>()
 
   /** Each item has the keys of one operation. */
-  constructor(operations: readonly (readonly Keys[])[]) {
+  constructor(operations: readonly (readonly KeySelector[])[]) {
     const prefixes = new Set<string>()
     for (const parts of operations) {
       for (const { key, isPrefix } of parts) {
@@ -124,7 +128,7 @@ export class KeyGroups {
     }
     this.keys = [...this.#parents.keys()].sort()
     for (const prefix of prefixes)
-      for (const key of keysIn(this.keys, { key: prefix, isPrefix: true })) this.#join(prefix, key)
+      for (const key of selectedKeys(this.keys, { key: prefix, isPrefix: true })) this.#join(prefix, key)
   }
 
   rootOf(key: string): string {
@@ -148,7 +152,7 @@ export class KeyGroups {
  * An unknown write that was never observed matters only if it made a guard fail, or attached another write's
  * key to a lease. A write that can have done neither cannot affect the verdict, and is dropped.
  */
-function possibleWritesOf(group: readonly Transacted[]): Pick<Partition, 'possible' | 'isAmbiguous'> {
+function possibleWritesOf(group: readonly Transacted[]): Pick<KeyPartition, 'possible' | 'isAmbiguous'> {
   const unknown = group
     .filter(({ outcome }) => outcome.type === 'unknown')
     .sort((a, b) => a.callMs - b.callMs)
@@ -169,7 +173,7 @@ function possibleWritesOf(group: readonly Transacted[]): Pick<Partition, 'possib
     .filter(
       (operation) =>
         putsOf(operation).some(isNoticed) ||
-        partsOf(operation).some((part) => 'type' in part && part.type === 'delete'),
+        keySelectorsOf(operation).some((part) => 'type' in part && part.type === 'delete'),
     )
     .map((operation) => ({ operation, revision: Math.max(-1, ...putsOf(operation).map(revisionOf)) }))
   const namesRevision = ({ request }: Transacted): boolean =>
@@ -215,6 +219,6 @@ function keysGuardedBlindly({ request, outcome }: Transacted): readonly string[]
   if (failure.some(({ type }) => type !== 'get')) return keys
   if (outcome.type !== 'ok') return []
   return keys.filter(
-    (key) => !failure.some((step) => step.type === 'get' && !step.limit && covers(step, key)),
+    (key) => !failure.some((step) => step.type === 'get' && !step.limit && selectsKey(step, key)),
   )
 }

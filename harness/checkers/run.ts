@@ -4,7 +4,7 @@ import type { CheckOptions } from './check-history.ts'
 import { mergeVerdicts, type Verdict, verdictOf } from './verdict.ts'
 import type { Injection } from '../../lib/faults/fault.ts'
 import type { Miss } from '../../lib/faults/misses.ts'
-import type { Call, EventRecord, FaultSpan, Linearization } from '../../lib/trace/trace.ts'
+import type { TracedCall, EventRecord, FaultSpan, Linearization } from '../../lib/trace/trace.ts'
 import type { Coverage } from './coverage.ts'
 import type { History } from '../history/history.ts'
 
@@ -59,9 +59,9 @@ export interface Run {
   /** When a simulated run ended. A fault with this end was still active. */
   readonly endMs?: number
   /** Operations that are shown, and that no checker of the store reads. Their ids follow the history's. */
-  readonly calls?: readonly Call[]
+  readonly calls?: readonly TracedCall[]
   /** How many operations of a long history file are left out of `calls`. */
-  readonly omittedCalls?: Readonly<Record<Call['outcome'], number>>
+  readonly omittedCalls?: Readonly<Record<TracedCall['outcome'], number>>
   /** The faults that a history file has recorded. */
   readonly nemesis?: readonly FaultSpan[]
   /** How a history file was understood, in sentences. */

@@ -1,19 +1,19 @@
 /** Builds histories without a store. Requests are applied to the model in order, with optional anomalies. */
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import {
-  type Change,
-  covers,
+  type KeyChange,
+  selectsKey,
   type Delivery,
-  type Entry,
+  type KeyEntry,
   type History,
-  type Operation,
-  type Outcome,
-  type Request,
+  type HistoryOperation,
+  type HistoryOutcome,
+  type HistoryRequest,
   steps,
   type Transaction,
 } from '../history/history.ts'
 import { allKeys } from '../history/traffic.ts'
-import { execute } from './transaction.ts'
+import { executeTransaction } from './transaction.ts'
 
 interface Twist {
   /** By default it starts after the previous request has returned. */
@@ -31,19 +31,19 @@ export const put = (key: string, value: string, lease?: string): Transaction =>
   steps({ type: 'put', key, value, lease })
 export const get = (key: string): Transaction => steps({ type: 'get', key })
 
-export class Script {
+export class ScriptedHistory {
   revision = 1
   nowMs = 0
-  entries: readonly Entry[] = []
-  #before: readonly Entry[] = []
-  readonly #operations: Omit<Operation, 'id'>[] = []
+  entries: readonly KeyEntry[] = []
+  #before: readonly KeyEntry[] = []
+  readonly #operations: Omit<HistoryOperation, 'id'>[] = []
   readonly #deliveries: Delivery[] = []
 
   run(request: Transaction, twist: Twist = {}): this {
     const entries = twist.isStale ? this.#before : this.entries
-    const { succeeded, results, changes } = execute(
+    const { succeeded, results, changes } = executeTransaction(
       request,
-      (keys) => entries.filter(({ key }) => covers(keys, key)),
+      (keys) => entries.filter(({ key }) => selectsKey(keys, key)),
       this.revision + 1,
     )
     const revision = this.revision + Math.sign(changes.length)
@@ -58,7 +58,7 @@ export class Script {
   }
 
   /** Adds an operation that changes no key. */
-  note(request: Request, outcome: Outcome, { spanMs, client = 'c1' }: Twist = {}): this {
+  note(request: HistoryRequest, outcome: HistoryOutcome, { spanMs, client = 'c1' }: Twist = {}): this {
     this.nowMs += 10
     const [callMs, returnMs] = spanMs ?? [this.nowMs - 2, this.nowMs + 2]
     this.#operations.push({ client, callMs, returnMs, request, outcome })
@@ -98,7 +98,7 @@ export class Script {
     }
   }
 
-  #commit(changes: readonly Change[]): this {
+  #commit(changes: readonly KeyChange[]): this {
     this.revision += 1
     this.#before = this.entries
     const kept = this.entries.filter((entry) => !changes.some(({ key }) => key === entry.key))

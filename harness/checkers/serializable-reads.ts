@@ -5,12 +5,12 @@
  * client is misled by that, so each read gets the newest revision that real time demands and at which its
  * result was still true. Only a read that has missed a change of its own keys then contradicts the rest.
  */
-import { covers, type History, type Operation, type ReadMode, steps } from '../history/history.ts'
+import { selectsKey, type History, type HistoryOperation, type ReadMode, steps } from '../history/history.ts'
 import { countBefore } from './sorted.ts'
 import { storeLogOf } from './store-log.ts'
 
 /** The operations that must be linearizable in a run with this kind of reads. */
-export function judgedOperations(history: History, reads: ReadMode | undefined): readonly Operation[] {
+export function judgedOperations(history: History, reads: ReadMode | undefined): readonly HistoryOperation[] {
   const { operations } = history
   if (reads !== 'serializable') return operations
   const log = storeLogOf(history)
@@ -29,7 +29,7 @@ export function judgedOperations(history: History, reads: ReadMode | undefined):
     if (due > log.endRevision) return operation
     const missed = log.commits
       .slice(upTo(outcome.revision), upTo(due))
-      .find(({ changes }) => changes.some(({ key }) => covers(request.get, key)))
+      .find(({ changes }) => changes.some(({ key }) => selectsKey(request.get, key)))
     const revision = missed ? missed.revision - 1 : Math.max(outcome.revision, due)
     return { ...operation, request: steps(request.get), outcome: { ...outcome, revision } }
   })

@@ -1,5 +1,5 @@
 /** Binary search and index construction. */
-import type { Keys } from '../history/history.ts'
+import type { KeySelector } from '../history/history.ts'
 
 /** The number of leading items for which `isBefore` holds; it must hold for none after them. */
 export function countBefore<T>(items: readonly T[], isBefore: (item: T) => boolean): number {
@@ -15,7 +15,7 @@ export function countBefore<T>(items: readonly T[], isBefore: (item: T) => boole
 }
 
 /** The one key, or those of `sorted` that have the prefix. */
-export function keysIn(sorted: readonly string[], { key, isPrefix }: Keys): readonly string[] {
+export function selectedKeys(sorted: readonly string[], { key, isPrefix }: KeySelector): readonly string[] {
   if (!isPrefix) return [key]
   return sorted.slice(
     countBefore(sorted, (each) => each < key),

@@ -2,13 +2,13 @@
  * The store's log, reconstructed from watches of all keys, and the state at each revision. If watches
  * disagree, the first is used and `watches.ts` reports the others.
  */
-import type { Change, Entry, History, WatchRecord } from '../history/history.ts'
-import type { State } from './transaction.ts'
-import { addTo, countBefore, keysIn } from './sorted.ts'
+import type { KeyChange, KeyEntry, History, WatchRecord } from '../history/history.ts'
+import type { EntryLookup } from './transaction.ts'
+import { addTo, countBefore, selectedKeys } from './sorted.ts'
 
 export interface Commit {
   readonly revision: number
-  readonly changes: readonly Change[]
+  readonly changes: readonly KeyChange[]
   /** When a watch first delivered the commit. */
   readonly seenMs: number
 }
@@ -19,7 +19,7 @@ export interface StoreLog {
   /** The log is complete up to and including this revision. */
   readonly endRevision: number
   commitAt(revision: number): Commit | undefined
-  stateAt(revision: number): State
+  stateAt(revision: number): EntryLookup
   /** The highest revision that may have been compacted by `atMs`. Unbounded for a shared store. */
   compactedAtMost(atMs: number): number
 }
@@ -34,7 +34,7 @@ export function storeLogOf(history: History): StoreLog {
   const commits = [...byRevision.values()]
     .filter(({ revision }) => revision <= endRevision)
     .sort((a, b) => a.revision - b.revision)
-  const byKey = new Map<string, Change[]>()
+  const byKey = new Map<string, KeyChange[]>()
   for (const { changes } of commits) for (const change of changes) addTo(byKey, change.key, change)
   const sortedKeys = [...byKey.keys()].sort()
   return {
@@ -43,8 +43,8 @@ export function storeLogOf(history: History): StoreLog {
     compactedAtMost: compactionsOf(history),
     commitAt: (revision) => byRevision.get(revision),
     stateAt: (revision) => (keys) => {
-      const entries: Entry[] = []
-      for (const key of keysIn(sortedKeys, keys)) {
+      const entries: KeyEntry[] = []
+      for (const key of selectedKeys(sortedKeys, keys)) {
         const changes = byKey.get(key) ?? []
         const entry = changes[countBefore(changes, (change) => change.revision <= revision) - 1]?.entry
         if (entry) entries.push(entry)
@@ -55,8 +55,8 @@ export function storeLogOf(history: History): StoreLog {
 }
 
 /** Splits changes where the revision changes. */
-export function splitByRevision(changes: readonly Change[]): readonly Omit<Commit, 'seenMs'>[] {
-  const groups: { readonly revision: number; readonly changes: Change[] }[] = []
+export function splitByRevision(changes: readonly KeyChange[]): readonly Omit<Commit, 'seenMs'>[] {
+  const groups: { readonly revision: number; readonly changes: KeyChange[] }[] = []
   for (const change of changes) {
     const last = groups.at(-1)
     if (last?.revision === change.revision) last.changes.push(change)

@@ -1,17 +1,17 @@
 /** Presents the store's transactions on one group of keys to the search. */
 import { defined } from '../../lib/platform/assert.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import { type Entry, hasWritten, type OkOperation, type OkOutcome, rankOf } from '../history/history.ts'
+import { type KeyEntry, hasWritten, type OkOperation, type OkOutcome, rankOf } from '../history/history.ts'
 import type { Budget } from './engine/budget.ts'
-import { type Candidate, illegal, type Space } from './engine/space.ts'
-import type { Partition, Possible } from './partition.ts'
+import { type CandidateOperation, illegal, type SearchSpace } from './engine/space.ts'
+import type { KeyPartition, Possible } from './partition.ts'
 import { countBefore } from './sorted.ts'
-import { type Effect, execute, type State, withChanges } from './transaction.ts'
+import { type TransactionEffect, executeTransaction, type EntryLookup, withChanges } from './transaction.ts'
 
 interface Contents {
   readonly id: number
   /** Sorted by key. */
-  readonly entries: readonly Entry[]
+  readonly entries: readonly KeyEntry[]
 }
 
 interface Snapshot {
@@ -26,8 +26,8 @@ interface Snapshot {
  * If all responses carry revisions, those prescribe the sequence of the completed operations, and only the
  * unknown writes need a choice. Otherwise, `followsHints` prescribes the sequence of the writes with hints.
  */
-export class StoreSpace implements Space {
-  readonly candidates: readonly Candidate[]
+export class StoreSpace implements SearchSpace {
+  readonly candidates: readonly CandidateOperation[]
   /** Sorted by revision, or else by call. Their indexes come before those of the unknown writes. */
   readonly completed: readonly OkOperation[]
   /** For each index, the operation from there on that returns first. */
@@ -40,10 +40,10 @@ export class StoreSpace implements Space {
   readonly #snapshots: Snapshot[] = []
   readonly #numbers = new Map<string, number>()
   readonly #contents = new Map<string, Contents>()
-  readonly #entryIds = new Map<Entry | string, number>()
+  readonly #entryIds = new Map<KeyEntry | string, number>()
   #bytes = 0
 
-  constructor({ completed, possible }: Partition, budget: Budget, followsHints = false) {
+  constructor({ completed, possible }: KeyPartition, budget: Budget, followsHints = false) {
     this.#budget = budget
     this.#possible = possible
     this.#hasRevisions = completed.every(({ outcome }) => outcome.revision > 0)
@@ -74,7 +74,7 @@ export class StoreSpace implements Space {
     return this.completed[index] ?? this.#possibleAt(index).operation
   }
 
-  stateOf(state: number): State {
+  stateOf(state: number): EntryLookup {
     const { entries } = this.#snapshotOf(state).contents
     return ({ key, isPrefix }) =>
       entries.slice(
@@ -92,7 +92,7 @@ export class StoreSpace implements Space {
     return !this.#hasRevisions || this.#leavesRoom(position, revision + 1)
   }
 
-  step(state: number, { index }: Pick<Candidate, 'index'>): number {
+  step(state: number, { index }: Pick<CandidateOperation, 'index'>): number {
     const before = this.#snapshotOf(state)
     const { request, outcome, hint } = this.operationAt(index)
     const isHinted = !this.#hasRevisions && hint !== undefined && this.#hints.length > 0
@@ -102,7 +102,7 @@ export class StoreSpace implements Space {
     this.#budget.spend(20)
     const isOk = outcome.type === 'ok'
     const written = isOk ? outcome.revision : this.#hasRevisions && this.#possibleAt(index).revision
-    const effect = execute(request, this.stateOf(state), written || -1)
+    const effect = executeTransaction(request, this.stateOf(state), written || -1)
     const hasChanges = effect.changes.length > 0
     if (isOk ? !fits(outcome, effect) : !hasChanges && !isHinted) return illegal
     return this.#numberOf({
@@ -115,7 +115,7 @@ export class StoreSpace implements Space {
   }
 
   /** With revisions, the time of an operation is its place in their sequence. */
-  #candidates(): readonly Candidate[] {
+  #candidates(): readonly CandidateOperation[] {
     const completed = this.completed.map((operation, index) => {
       const { callMs, returnMs } = this.#hasRevisions ? { callMs: index, returnMs: index } : operation
       const isReadOnly = !this.#hasRevisions && !hasWritten(operation)
@@ -165,7 +165,7 @@ export class StoreSpace implements Space {
     return defined(this.#snapshots[state], 'state', state)
   }
 
-  #contentsOf(entries: readonly Entry[]): Contents {
+  #contentsOf(entries: readonly KeyEntry[]): Contents {
     this.#budget.spend(entries.length >> 1)
     const ids = entries.map((entry) => this.#entryIds.get(entry) ?? this.#idOf(entry))
     const text = ids.join()
@@ -179,7 +179,7 @@ export class StoreSpace implements Space {
   }
 
   /** The other fields of an entry affect no response that is compared here. */
-  #idOf({ key, value, modRevision, lease }: Entry): number {
+  #idOf({ key, value, modRevision, lease }: KeyEntry): number {
     const text = JSON.stringify([key, value, modRevision, lease])
     const id = this.#entryIds.get(text) ?? this.#entryIds.size
     this.#entryIds.set(text, id)
@@ -196,8 +196,8 @@ export class StoreSpace implements Space {
   }
 }
 
-function fits(response: OkOutcome, effect: Effect): boolean {
-  const isSame = (expected: readonly Entry[], found: readonly Entry[] = []): boolean =>
+function fits(response: OkOutcome, effect: TransactionEffect): boolean {
+  const isSame = (expected: readonly KeyEntry[], found: readonly KeyEntry[] = []): boolean =>
     expected.length === found.length &&
     expected.every(({ key, value, modRevision }, index) => {
       const entry = found[index]

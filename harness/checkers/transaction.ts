@@ -4,32 +4,36 @@
  */
 import {
   branchOf,
-  type Change,
-  covers,
-  type Entry,
-  type Guard,
-  type Keys,
+  type KeyChange,
+  selectsKey,
+  type KeyEntry,
+  type TransactionGuard,
+  type KeySelector,
   type Put,
   type Transaction,
 } from '../history/history.ts'
 
 /** The entries of some keys, sorted by key. */
-export type State = (keys: Keys) => readonly Entry[]
+export type EntryLookup = (keys: KeySelector) => readonly KeyEntry[]
 
-export interface Effect {
+export interface TransactionEffect {
   readonly succeeded: boolean
-  readonly results: readonly (readonly Entry[])[]
-  readonly changes: readonly Change[]
+  readonly results: readonly (readonly KeyEntry[])[]
+  readonly changes: readonly KeyChange[]
 }
 
 /** The response to `request` and its changes at `revision`. Each step sees the effects of earlier steps. */
-export function execute(request: Transaction, state: State, revision: number): Effect {
+export function executeTransaction(
+  request: Transaction,
+  state: EntryLookup,
+  revision: number,
+): TransactionEffect {
   const succeeded = request.guards.every((guard) => holds(guard, state(guard)[0]))
-  const changes: Change[] = []
-  const results = branchOf(request, succeeded).map((step): readonly Entry[] => {
+  const changes: KeyChange[] = []
+  const results = branchOf(request, succeeded).map((step): readonly KeyEntry[] => {
     const found = withChanges(
       state(step),
-      changes.filter(({ key }) => covers(step, key)),
+      changes.filter(({ key }) => selectsKey(step, key)),
     )
     if (step.type === 'get') return step.limit ? found.slice(0, step.limit) : found
     if (step.type === 'delete') {
@@ -44,7 +48,7 @@ export function execute(request: Transaction, state: State, revision: number): E
   return { succeeded, results, changes }
 }
 
-export function isSameEntry(a: Entry | undefined, b: Entry | undefined): boolean {
+export function isSameEntry(a: KeyEntry | undefined, b: KeyEntry | undefined): boolean {
   if (!a || !b) return a === b
   return (
     a.key === b.key &&
@@ -57,23 +61,26 @@ export function isSameEntry(a: Entry | undefined, b: Entry | undefined): boolean
 }
 
 /** Whether two lists have the same effect. The order within a revision is not guaranteed. */
-export function areSameChanges(a: readonly Change[], b: readonly Change[]): boolean {
-  const isIn = (list: readonly Change[], { key, entry }: Change): boolean =>
+export function areSameChanges(a: readonly KeyChange[], b: readonly KeyChange[]): boolean {
+  const isIn = (list: readonly KeyChange[], { key, entry }: KeyChange): boolean =>
     list.some((other) => other.key === key && isSameEntry(other.entry, entry))
   return a.length === b.length && a.every((change) => isIn(b, change)) && b.every((change) => isIn(a, change))
 }
 
-function holds(guard: Guard, entry: Entry | undefined): boolean {
+function holds(guard: TransactionGuard, entry: KeyEntry | undefined): boolean {
   return 'value' in guard ? entry?.value === guard.value : (entry?.modRevision ?? 0) === guard.modRevision
 }
 
-function entryAfter({ key, value, lease }: Put, previous: Entry | undefined, revision: number): Entry {
+function entryAfter({ key, value, lease }: Put, previous: KeyEntry | undefined, revision: number): KeyEntry {
   const createRevision = previous?.createRevision ?? revision
   return { key, value, createRevision, modRevision: revision, version: (previous?.version ?? 0) + 1, lease }
 }
 
 /** Of several changes of one key, the last counts. */
-export function withChanges(entries: readonly Entry[], changes: readonly Change[]): readonly Entry[] {
+export function withChanges(
+  entries: readonly KeyEntry[],
+  changes: readonly KeyChange[],
+): readonly KeyEntry[] {
   if (changes.length === 0) return entries
   const changed = entries.filter((entry) => !changes.some(({ key }) => key === entry.key))
   for (const change of changes)

@@ -6,16 +6,16 @@ import { createNodeClock } from '../../lib/platform/node/clock.ts'
 import { describeHeapShortage, hasHeapRoom } from '../../lib/platform/node/heap-room.ts'
 import { warn } from '../../lib/platform/node/warnings.ts'
 import { findUnusedValue } from '../history/unused-fields.ts'
-import { callOf, isAbsent, type ModelOperation, nameOf } from '../history/model-operation.ts'
+import { modelCallOf, isAbsent, type ModelOperation, operationNameOf } from '../history/model-operation.ts'
 import { asTransaction, parseRegisterOperation, type RegisterHistory } from '../history/register-history.ts'
 import type { Run } from './run.ts'
 import { checkAgainstModel, isFromCatalog, type ModelVerdict, shown, verdictOfModel } from './check-model.ts'
-import { type BudgetOptions, defaultLimits } from './engine/budget.ts'
+import { type BudgetOptions, defaultSearchLimits } from './engine/budget.ts'
 import type { AnyModel } from './models/model.ts'
 import { register } from './models/register.ts'
 import { orderShownMax, type Verdict, verdictOf } from './verdict.ts'
 
-export interface HistoryOptions extends BudgetOptions {
+export interface HistoryCheckOptions extends BudgetOptions {
   /** Without one, the operations are those of registers. */
   readonly model?: AnyModel | undefined
 }
@@ -31,7 +31,7 @@ const overheadBytes = 200
 const searchBytes = 2000
 
 /** @throws RangeError for an invalid history or model */
-export function runOfHistory(history: UserHistory, options: HistoryOptions = {}): Run {
+export function runOfHistory(history: UserHistory, options: HistoryCheckOptions = {}): Run {
   const { model } = options
   const { operations, found: checked } = checkUserHistory(history, options)
   warnOfUnusedValue(operations, model)
@@ -42,7 +42,7 @@ export function runOfHistory(history: UserHistory, options: HistoryOptions = {})
     ...run,
     history: { ...run.history, operations: transactions },
     ...(model && {
-      calls: operations.map((each) => ({ ...callOf(each), isWrite: isWriteOf(each, model) })),
+      calls: operations.map((each) => ({ ...modelCallOf(each), isWrite: isWriteOf(each, model) })),
     }),
     ...(found.result === 'violated' && { linearization: found.linearization }),
     verdict: verdictOfModel(found, operations),
@@ -74,7 +74,7 @@ export function isWriteOf(
 /** Much cheaper than a run, because it describes only the operations that it names. @throws RangeError */
 export function findingsOfHistory(
   history: UserHistory,
-  options: HistoryOptions,
+  options: HistoryCheckOptions,
 ): { readonly result: Verdict['result']; readonly findings: string } {
   const { operations, found } = checkUserHistory(history, options)
   warnOfUnusedValue(operations, options.model)
@@ -82,10 +82,10 @@ export function findingsOfHistory(
     return { result: found.result, findings: 'doubt' in found ? found.doubt : '' }
   const describe = (id: number): string => {
     const operation = defined(operations[id], 'operation', id)
-    const { text, callMs, returnMs } = callOf(operation)
+    const { text, callMs, returnMs } = modelCallOf(operation)
     const round = (ms: number): number => Number(ms.toFixed(3))
     const time = returnMs === undefined ? `from ${round(callMs)}` : `${round(callMs)} to ${round(returnMs)}`
-    return `  ${nameOf(operation, id)} ${`${operation.client ?? ''} ${text}`.trimStart()} (${time} ms)`
+    return `  ${operationNameOf(operation, id)} ${`${operation.client ?? ''} ${text}`.trimStart()} (${time} ms)`
   }
   // A model's procedure gives a reason. The search can only show how far it got.
   const blame = found.hasReason ? found : shown(found)
@@ -109,7 +109,7 @@ export function findingsOfHistory(
 /** @throws RangeError for an invalid history or model */
 export function checkUserHistory(
   history: UserHistory,
-  { model, ...limits }: HistoryOptions,
+  { model, ...limits }: HistoryCheckOptions,
 ): { readonly operations: Operations; readonly found: ModelVerdict } {
   if (!Array.isArray(history))
     throw new RangeError(
@@ -132,11 +132,11 @@ export function checkUserHistory(
 
 function fitsInHeap(
   { length }: Operations,
-  { memoryBytes = defaultLimits.memoryBytes }: BudgetOptions,
+  { memoryBytes = defaultSearchLimits.memoryBytes }: BudgetOptions,
 ): boolean {
   if (length < largeHistoryMin) return true
   return hasHeapRoom(
-    length * overheadBytes + Math.min(memoryBytes, length * searchBytes, defaultLimits.memoryBytes),
+    length * overheadBytes + Math.min(memoryBytes, length * searchBytes, defaultSearchLimits.memoryBytes),
   )
 }
 

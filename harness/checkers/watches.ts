@@ -4,13 +4,13 @@
  * log is merged from one watch per member, so this also checks that the members agree. Source: etcd's "API
  * guarantees".
  */
-import { describeChanges, describeEntry, describeKeys } from '../history/describe.ts'
+import { describeKeyChanges, describeEntry, describeKeys } from '../history/describe.ts'
 import {
-  type Change,
-  covers,
+  type KeyChange,
+  selectsKey,
   type Delivery,
   type History,
-  type Keys,
+  type KeySelector,
   type WatchRecord,
 } from '../history/history.ts'
 import { areSameChanges, isSameEntry } from './transaction.ts'
@@ -60,20 +60,20 @@ function orderProblem(delivery: Delivery, reached: number): string | undefined {
 
 function contentProblem(
   delivery: Delivery,
-  { keys, reached, log }: { readonly keys: Keys; readonly reached: number; readonly log: StoreLog },
+  { keys, reached, log }: { readonly keys: KeySelector; readonly reached: number; readonly log: StoreLog },
 ): string | undefined {
   const upTo = (last: number): number => countBefore(log.commits, ({ revision }) => revision <= last)
   const delivered = splitByRevision(delivery.changes).filter(({ revision }) => revision <= log.endRevision)
   let next = 0
   for (const commit of log.commits.slice(upTo(reached), upTo(delivery.revision))) {
-    const expected = commit.changes.filter(({ key }) => covers(keys, key))
+    const expected = commit.changes.filter(({ key }) => selectsKey(keys, key))
     if (expected.length === 0) continue
     const found = delivered[next]
     if (!found || found.revision > commit.revision)
-      return `skipped revision ${commit.revision}: ${describeChanges(expected)}`
+      return `skipped revision ${commit.revision}: ${describeKeyChanges(expected)}`
     if (found.revision < commit.revision) break
     if (!areSameChanges(found.changes, expected))
-      return `delivered ${describeChanges(found.changes)} at revision ${commit.revision}, where another delivered ${describeChanges(expected)}`
+      return `delivered ${describeKeyChanges(found.changes)} at revision ${commit.revision}, where another delivered ${describeKeyChanges(expected)}`
     const wrong = found.changes.find((change) => !hasRightPrevious(change, log, delivery.atMs))
     if (wrong)
       return `incorrectly reported that revision ${wrong.revision} of ${wrong.key} replaced ${describeEntry(wrong.previous)}`
@@ -82,12 +82,12 @@ function contentProblem(
   const extra = delivered[next]
   return (
     extra &&
-    `delivered ${describeChanges(extra.changes)} at revision ${extra.revision}, where the log has nothing for it`
+    `delivered ${describeKeyChanges(extra.changes)} at revision ${extra.revision}, where the log has nothing for it`
   )
 }
 
 /** The previous entry may be missing if it may have been compacted. */
-function hasRightPrevious(change: Change, log: StoreLog, atMs: number): boolean {
+function hasRightPrevious(change: KeyChange, log: StoreLog, atMs: number): boolean {
   if (isSameEntry(change.previous, log.stateAt(change.revision - 1)(change)[0])) return true
   return !change.previous && change.revision <= log.compactedAtMost(atMs)
 }

@@ -11,10 +11,16 @@ import { defined } from '../../lib/platform/assert.ts'
 import { byCall, isCompleted, isPending } from '../history/model-operation.ts'
 import type { Budget, Task } from './engine/budget.ts'
 import { byDue } from './engine/frontier.ts'
-import { Search } from './engine/search.ts'
-import type { Candidate } from './engine/space.ts'
+import { LinearizationSearch } from './engine/search.ts'
+import type { CandidateOperation } from './engine/space.ts'
 import { ModelSpace } from './model-space.ts'
-import { type CatalogModel, type Conflict, conflictOf, type Model, type Problem } from './models/model.ts'
+import {
+  type CatalogModel,
+  type Conflict,
+  conflictOf,
+  type Model,
+  type ModelProblem,
+} from './models/model.ts'
 import { countBefore } from './sorted.ts'
 
 type Catalogued = CatalogModel<unknown, unknown, unknown>
@@ -22,13 +28,13 @@ type Catalogued = CatalogModel<unknown, unknown, unknown>
 /** @param windowSizes even numbers, because successive windows overlap by half */
 export function* findLocalConflict(
   model: Catalogued,
-  operations: Problem['operations'],
+  operations: ModelProblem['operations'],
   budget: Budget,
   windowSizes: readonly number[] = [4, 16],
 ): Task<Conflict | undefined> {
   const space = new ModelSpace({ model: fromUnknownState(model), operations }, budget)
-  const operationOf = ({ index }: Candidate) => defined(operations[index], 'operation', index)
-  const isChange = (each: Candidate): boolean =>
+  const operationOf = ({ index }: CandidateOperation) => defined(operations[index], 'operation', index)
+  const isChange = (each: CandidateOperation): boolean =>
     !model.isReadOnly?.(operationOf(each).input, operationOf(each).output)
   const allChanges = space.candidates.filter(isChange).sort(byCall)
   // If each change leaves a state of its own, there are few states, and the search can use each change any
@@ -41,11 +47,14 @@ export function* findLocalConflict(
     (each) => !hasFewStates || isCompleted(each) || kinds.size < kinds.add(each.kind).size,
   )
   const completed = space.candidates.filter(isCompleted).sort(byDue)
-  const isConflict = (required: readonly Candidate[], around: readonly Candidate[]): boolean => {
+  const isConflict = (
+    required: readonly CandidateOperation[],
+    around: readonly CandidateOperation[],
+  ): boolean => {
     const pending = around
       .filter((each) => !required.includes(each))
       .map((each) => ({ ...each, returnMs: Infinity }))
-    const search = new Search(
+    const search = new LinearizationSearch(
       space,
       [...required, ...pending],
       budget,
@@ -73,13 +82,13 @@ const without = <T>(items: readonly T[], item: T): readonly T[] => items.filter(
 
 /** Each window, with the changes that overlap it. `completed` is sorted by return, and `changes` by call. */
 function* windowsOf(
-  completed: readonly Candidate[],
-  changes: readonly Candidate[],
+  completed: readonly CandidateOperation[],
+  changes: readonly CandidateOperation[],
   size: number,
-): Generator<readonly [window: readonly Candidate[], around: readonly Candidate[]]> {
+): Generator<readonly [window: readonly CandidateOperation[], around: readonly CandidateOperation[]]> {
   const isChange = new Set(changes)
   /** The changes that were called before the window ends, and return after it ends. */
-  let open: readonly Candidate[] = []
+  let open: readonly CandidateOperation[] = []
   let calledCount = 0
   for (let start = 0; start < completed.length; start += size / 2) {
     const window = completed.slice(start, start + size)

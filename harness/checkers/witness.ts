@@ -7,27 +7,27 @@
  *
  * Together these imply strict serializability. Source: etcd's robustness tests.
  */
-import { describeChanges, describeEntry } from '../history/describe.ts'
+import { describeKeyChanges, describeEntry } from '../history/describe.ts'
 import {
   type OkOutcome,
   type OkOperation,
-  type Entry,
+  type KeyEntry,
   type History,
   hasWritten,
   isOk,
   mayWrite,
-  type Operation,
+  type HistoryOperation,
   rankOf,
   steps,
 } from '../history/history.ts'
-import { areSameChanges, type Effect, execute, isSameEntry } from './transaction.ts'
+import { areSameChanges, type TransactionEffect, executeTransaction, isSameEntry } from './transaction.ts'
 import { addTo, countBefore } from './sorted.ts'
 import type { Commit, StoreLog } from './store-log.ts'
 import type { Violation } from './verdict.ts'
 
 export function* checkWitness(history: History, log: StoreLog): Generator<Violation> {
   const completed = history.operations.filter(isOk)
-  const writers = new Map<number, Operation>()
+  const writers = new Map<number, HistoryOperation>()
   for (const operation of completed) {
     const { revision } = operation.outcome
     if (hasWritten(operation)) {
@@ -51,7 +51,7 @@ export function* checkWitness(history: History, log: StoreLog): Generator<Violat
   if (!history.isShared) yield* checkGaps(history, log)
 }
 
-function violation(message: string, ...operations: readonly Operation[]): Violation {
+function violation(message: string, ...operations: readonly HistoryOperation[]): Violation {
   const atMs = Math.max(...operations.map(({ returnMs }) => returnMs))
   return { checker: 'witness', message, atMs, operations: operations.map(({ id }) => id) }
 }
@@ -60,15 +60,18 @@ function transactionProblem(operation: OkOperation, log: StoreLog): string | und
   const { request, outcome } = operation
   const { revision } = outcome
   if (!hasWritten(operation))
-    return responseProblem(outcome, execute(request, log.stateAt(revision), revision), revision)
-  const effect = execute(request, log.stateAt(revision - 1), revision)
+    return responseProblem(outcome, executeTransaction(request, log.stateAt(revision), revision), revision)
+  const effect = executeTransaction(request, log.stateAt(revision - 1), revision)
   const logged = log.commitAt(revision)?.changes ?? []
   const problem = responseProblem(outcome, effect, revision - 1)
   if (problem || areSameChanges(effect.changes, logged)) return problem
-  return `an acknowledged write is not in the log: revision ${revision} should hold ${describeChanges(effect.changes)}, and holds ${describeChanges(logged)}`
+  return `an acknowledged write is not in the log: revision ${revision} should hold ${describeKeyChanges(effect.changes)}, and holds ${describeKeyChanges(logged)}`
 }
 
-function localReadProblem({ request, outcome, returnMs }: Operation, log: StoreLog): string | undefined {
+function localReadProblem(
+  { request, outcome, returnMs }: HistoryOperation,
+  log: StoreLog,
+): string | undefined {
   if (request.type !== 'local-read') return undefined
   if (outcome.type !== 'ok') {
     const isKept = request.revision !== undefined && request.revision >= log.compactedAtMost(returnMs)
@@ -78,10 +81,14 @@ function localReadProblem({ request, outcome, returnMs }: Operation, log: StoreL
   }
   const revision = request.revision ?? outcome.revision
   if (revision > log.endRevision) return undefined
-  return responseProblem(outcome, execute(steps(request.get), log.stateAt(revision), revision), revision)
+  return responseProblem(
+    outcome,
+    executeTransaction(steps(request.get), log.stateAt(revision), revision),
+    revision,
+  )
 }
 
-function pageProblem({ request, outcome }: Operation, log: StoreLog): string | undefined {
+function pageProblem({ request, outcome }: HistoryOperation, log: StoreLog): string | undefined {
   if (outcome.type !== 'ok' || !outcome.page) return undefined
   const isLocal = request.type === 'local-read'
   const keys = isLocal ? request.get : request.type === 'txn' && request.success[0]
@@ -93,7 +100,11 @@ function pageProblem({ request, outcome }: Operation, log: StoreLog): string | u
   return `a response has count ${count} and more ${more} where the log at revision ${revision} has ${length} keys`
 }
 
-function responseProblem(response: OkOutcome, effect: Effect, revision: number): string | undefined {
+function responseProblem(
+  response: OkOutcome,
+  effect: TransactionEffect,
+  revision: number,
+): string | undefined {
   if (response.succeeded !== effect.succeeded)
     return `a transaction took the wrong branch: at revision ${revision} its guards ${effect.succeeded ? 'hold' : 'do not hold'}`
   if (response.results.length !== effect.results.length)
@@ -102,7 +113,7 @@ function responseProblem(response: OkOutcome, effect: Effect, revision: number):
     const found = response.results[step] ?? []
     if (found.length === expected.length && found.every((entry, at) => isSameEntry(entry, expected[at])))
       continue
-    const whole = (entries: readonly Entry[]): string => entries.map(describeEntry).join(', ') || 'nothing'
+    const whole = (entries: readonly KeyEntry[]): string => entries.map(describeEntry).join(', ') || 'nothing'
     return `a response has ${whole(found)} where the log at revision ${revision} has ${whole(expected)}`
   }
   return undefined
@@ -156,16 +167,19 @@ function* checkOrigins(
   const unknown = byWrittenValue(history.operations.filter(({ outcome }) => outcome.type === 'unknown'))
   const valueOf = ({ changes }: Commit): string | undefined =>
     changes.find(({ entry }) => entry)?.entry?.value
-  const explains = ({ request, callMs }: Operation, { revision, changes, seenMs }: Commit): boolean => {
+  const explains = (
+    { request, callMs }: HistoryOperation,
+    { revision, changes, seenMs }: Commit,
+  ): boolean => {
     const firstToKnow = frontier[countBefore(frontier, ({ outcome }) => outcome.revision < revision)]
     if (request.type !== 'txn' || callMs > Math.min(seenMs, firstToKnow?.returnMs ?? seenMs)) return false
-    return areSameChanges(execute(request, log.stateAt(revision - 1), revision).changes, changes)
+    return areSameChanges(executeTransaction(request, log.stateAt(revision - 1), revision).changes, changes)
   }
   // Deletes carry no value, so several may fit one commit: this is Kuhn's bipartite matching.
-  const matched = new Map<Operation, Commit>()
-  const match = (commit: Commit, tried: Set<Operation>): boolean => {
+  const matched = new Map<HistoryOperation, Commit>()
+  const match = (commit: Commit, tried: Set<HistoryOperation>): boolean => {
     const fitting = (unknown.get(valueOf(commit)) ?? []).filter((operation) => explains(operation, commit))
-    const isFreed = (operation: Operation): boolean => {
+    const isFreed = (operation: HistoryOperation): boolean => {
       const rival = matched.get(operation)
       return !tried.has(operation) && rival !== undefined && match(rival, tried.add(operation))
     }
@@ -177,16 +191,16 @@ function* checkOrigins(
     if (leaseEndedBy(commit, log) !== undefined || match(commit, new Set())) continue
     const value = valueOf(commit)
     const suspects = value === undefined ? [] : (byWrittenValue(history.operations).get(value) ?? [])
-    const message = `revision ${commit.revision} holds ${describeChanges(commit.changes)}, which no request accounts for: it was rejected, applied twice, or never requested`
+    const message = `revision ${commit.revision} holds ${describeKeyChanges(commit.changes)}, which no request accounts for: it was rejected, applied twice, or never requested`
     yield { ...violation(message, ...suspects), atMs: commit.seenMs }
   }
 }
 
 /** Indexes transactions by the values that they may put. Delete-only branches are under `undefined`. */
 function byWrittenValue(
-  operations: readonly Operation[],
-): ReadonlyMap<string | undefined, readonly Operation[]> {
-  const index = new Map<string | undefined, Operation[]>()
+  operations: readonly HistoryOperation[],
+): ReadonlyMap<string | undefined, readonly HistoryOperation[]> {
+  const index = new Map<string | undefined, HistoryOperation[]>()
   for (const operation of operations) {
     if (operation.request.type !== 'txn') continue
     for (const branch of [operation.request.success, operation.request.failure]) {

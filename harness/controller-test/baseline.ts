@@ -10,10 +10,10 @@ import { lacksStub, missingThings } from './project/missing-things.ts'
 import { outputOf } from './report-text.ts'
 import { haveCommonProblem, ignoreRulesOf, type KnownProblems } from './problems.ts'
 import type { Runner } from './runner.ts'
-import type { Snapshot } from './snapshot.ts'
-import type { Oracle, TrialPlan, TrialResult } from './trial.ts'
+import type { StateSnapshot } from './snapshot.ts'
+import type { TrialOracle, TrialPlan, TrialResult } from './trial.ts'
 import type { Finding, Problem } from './types.ts'
-import { type Evidence, racesOf, verdictOf } from './verdict.ts'
+import { type VerdictEvidence, racesOf, trialVerdictOf } from './verdict.ts'
 
 /** The problems that come from comparing a state with those of fault-free runs. */
 const comparedTypes: readonly Problem['type'][] = ['missing', 'leaked', 'duplicated', 'different']
@@ -29,7 +29,7 @@ export class Baseline {
   readonly runner: Runner
   readonly known: KnownProblems
   /** By the step that was omitted: the expected state after the following one. */
-  readonly #alternatives = new Map<number, Promise<readonly Snapshot[]>>()
+  readonly #alternatives = new Map<number, Promise<readonly StateSnapshot[]>>()
   readonly #controls = new Map<number, readonly TrialResult[]>()
   #references: readonly TrialResult[]
 
@@ -113,7 +113,7 @@ export class Baseline {
     return lacksStub(outputOf(this.references[0]?.trace ?? []))
   }
 
-  evidence(step: number): Evidence {
+  evidence(step: number): VerdictEvidence {
     return { references: snapshotsOf(this.#faultFreeRuns(step), step), lacksStub: this.lacksStub }
   }
 
@@ -223,12 +223,12 @@ export class Baseline {
     }
   }
 
-  oracle(step: number, circumstances?: Omit<Evidence, 'references'>): Oracle {
+  oracle(step: number, circumstances?: Omit<VerdictEvidence, 'references'>): TrialOracle {
     const evidence = { ...this.evidence(step), ...circumstances }
     return {
       watched: this.references[0]?.steps[step]?.watched ?? new Set(),
       withoutKnown: (problems) => this.known.withoutHarmless(problems),
-      compare: (snapshot) => verdictOf(evidence, snapshot).problems,
+      compare: (snapshot) => trialVerdictOf(evidence, snapshot).problems,
     }
   }
 
@@ -236,16 +236,17 @@ export class Baseline {
     return [...this.references, ...(this.#controls.get(step) ?? [])]
   }
 
-  #alternative(omittedStep: number): Promise<readonly Snapshot[]> {
+  #alternative(omittedStep: number): Promise<readonly StateSnapshot[]> {
     const alternative = this.#alternatives.get(omittedStep) ?? this.#recordWithout(omittedStep)
     this.#alternatives.set(omittedStep, alternative)
     return alternative
   }
 
-  async #recordWithout(omittedStep: number): Promise<readonly Snapshot[]> {
+  async #recordWithout(omittedStep: number): Promise<readonly StateSnapshot[]> {
     const label = `fault-free run without ${this.config.steps[omittedStep]?.name}`
     const lastStep = omittedStep + 1
-    const oracle = (step: number): Oracle | undefined => (step < omittedStep ? this.oracle(step) : undefined)
+    const oracle = (step: number): TrialOracle | undefined =>
+      step < omittedStep ? this.oracle(step) : undefined
     const runs: TrialResult[] = []
     for (const seed of seeds.references)
       runs.push(await this.#run(label, { seed, omittedStep, lastStep, oracle }))
@@ -257,7 +258,7 @@ export class Baseline {
   }
 }
 
-export function snapshotsOf(runs: readonly TrialResult[], step: number): readonly Snapshot[] {
+export function snapshotsOf(runs: readonly TrialResult[], step: number): readonly StateSnapshot[] {
   return runs.map(({ steps }) => steps[step]?.snapshot).filter(isDefined)
 }
 

@@ -1,5 +1,5 @@
 /** Validates the options of a controller test and loads its files, before anything is started. */
-import { type Settings, settingsOf } from '../../cluster/library/settings.ts'
+import { type LibrarySettings, librarySettingsOf } from '../../cluster/library/settings.ts'
 import type { NamedObject } from '../../cluster/library/manifests.ts'
 import { parsePerturbation, perturbationKinds } from './perturbation.ts'
 import { combinePodRules, readPodRules } from './pod-rules.ts'
@@ -8,14 +8,14 @@ import { render } from './project/render.ts'
 import { findWorkload } from './project/workload.ts'
 import { isUndefinedKind, placeSamples } from './samples/generate.ts'
 import { stepFiles } from './samples/outline.ts'
-import { readScenario, type Step, stepsOfFiles } from './scenario.ts'
+import { readScenario, type PreparedStep, stepsOfFiles } from './scenario.ts'
 import type { ControllerTestOptions, SampleTestOptions } from './types.ts'
 
 type Options = Omit<ControllerTestOptions, 'scenario'> & Partial<ControllerTestOptions & SampleTestOptions>
 
 export interface Config extends Options {
   /** Step 0 is the controller's startup. */
-  readonly steps: readonly Step[]
+  readonly steps: readonly PreparedStep[]
   /** Set if the scenario is generated. */
   readonly samples?: readonly NamedObject[]
   /** Applied before the controller starts. */
@@ -23,7 +23,7 @@ export interface Config extends Options {
   /** Set if the command takes the place of a Deployment. */
   readonly project: Project | undefined
   readonly notes: readonly string[]
-  readonly cluster: Settings
+  readonly cluster: LibrarySettings
   readonly hasDefaultTimes: boolean
   readonly settleMs: number
   readonly recoveryMs: number
@@ -64,7 +64,7 @@ const optionNames: readonly string[] = [
   'onProgress',
 ] satisfies (keyof Options)[]
 
-export async function configOf(options: Options): Promise<Config> {
+export async function testConfigOf(options: Options): Promise<Config> {
   const { controller, nodes, kubernetesVersion, featureGates, disableControllers = [] } = options
   const { settleMs = 2000, recoveryMs = 5 * settleMs, timeoutMs = 60_000 } = options
   const { isolation = typeof controller === 'function' ? 'sim' : 'inproc' } = options
@@ -106,7 +106,7 @@ export async function configOf(options: Options): Promise<Config> {
       ...leftOut.map(({ apiVersion, kind }) => `a sample was left out: ${apiVersion} has no kind ${kind}`),
     ],
     cluster: {
-      ...settingsOf({ isolation, members: 1, nodes, kubernetesVersion, featureGates }),
+      ...librarySettingsOf({ isolation, members: 1, nodes, kubernetesVersion, featureGates }),
       defaultAnnotations: options.pods === undefined ? undefined : readPodRules(options.pods),
       controllers: ['*', ...disableControllers.map((name) => `-${builtIn.get(shortName(name))}`)],
     },
@@ -118,17 +118,18 @@ export async function configOf(options: Options): Promise<Config> {
 }
 
 /** The first step also carries the scenario's rules for pods. */
-export function withStartup(steps: readonly Step[]): readonly Step[] {
+export function withStartup(steps: readonly PreparedStep[]): readonly PreparedStep[] {
   const podRules = combinePodRules(steps.map((step) => step.podRules))
   return [{ name: 'startup', run: () => {}, podRules }, ...steps.filter((step) => !step.podRules)]
 }
 
-function givenSteps({ scenario }: Options): readonly Step[] {
+function givenSteps({ scenario }: Options): readonly PreparedStep[] {
   const steps =
     typeof scenario === 'string' || scenario instanceof URL
       ? readScenario(scenario)
-      : scenario?.map((step): Step => {
-          const unmet: Step['unmet'] = (state) => (step.until?.(state) ? undefined : 'its condition is false')
+      : scenario?.map((step): PreparedStep => {
+          const unmet: PreparedStep['unmet'] = (state) =>
+            step.until?.(state) ? undefined : 'its condition is false'
           return { ...step, run: (...args) => step.run(...args), unmet: step.until && unmet }
         })
   if (!steps?.some((step) => !step.podRules))

@@ -5,16 +5,16 @@
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import { type Baseline, seeds, snapshotsOf, throwIfStepFailed } from './baseline.ts'
 import { haveCommonProblem } from './problems.ts'
-import type { Oracle, TrialResult } from './trial.ts'
+import type { TrialOracle, TrialResult } from './trial.ts'
 import type { Finding, Problem } from './types.ts'
-import { type Evidence, verdictOf } from './verdict.ts'
+import { type VerdictEvidence, trialVerdictOf } from './verdict.ts'
 
 export const notComparedAcrossPaths =
   'between paths to a state: old revisions, volume claims, and a status apart from its phase and readiness'
 
 export class Convergence {
   readonly #baseline: Baseline
-  readonly #expectations = new Map<number, Evidence | undefined>()
+  readonly #expectations = new Map<number, VerdictEvidence | undefined>()
   readonly #lingered = new Set<number>()
 
   constructor(baseline: Baseline) {
@@ -57,7 +57,9 @@ export class Convergence {
     this.#expectations.set(index, expectation)
     this.#lingered.add(index)
     if (expectation === undefined) return true
-    const remaining = steps.slice(-1).flatMap(({ snapshot }) => verdictOf(expectation, snapshot).problems)
+    const remaining = steps
+      .slice(-1)
+      .flatMap(({ snapshot }) => trialVerdictOf(expectation, snapshot).problems)
     return !haveCommonProblem(remaining, problems.slice(0, 1))
   }
 
@@ -65,7 +67,9 @@ export class Convergence {
   notesOf(result: TrialResult): readonly string[] {
     return [...this.#expectations]
       .flatMap(([step, evidence]) =>
-        snapshotsOf([result], step).flatMap((one) => (evidence ? verdictOf(evidence, one).exempted : [])),
+        snapshotsOf([result], step).flatMap((one) =>
+          evidence ? trialVerdictOf(evidence, one).exempted : [],
+        ),
       )
       .filter(({ exemption }) => exemption === 'opaqueAnnotation')
       .map(({ id, path }) => `${path} of ${id} depends on earlier steps; as a hash, it was not compared`)
@@ -81,7 +85,7 @@ export class Convergence {
     return { ...finding, causes: [`${cause}; it differs from that of ${step.name} alone`] }
   }
 
-  #oracle(step: number): Oracle | undefined {
+  #oracle(step: number): TrialOracle | undefined {
     const baseline = this.#baseline
     const expectation = this.#expectations.get(step)
     const reference = baseline.references[0]?.steps[step] && baseline.oracle(step)
@@ -92,7 +96,7 @@ export class Convergence {
       watched: new Set(),
       withoutKnown: (problems) => (problems === pending ? [] : baseline.known.withoutHarmless(problems)),
       compare: (snapshot) => {
-        const problems = verdictOf(expectation, snapshot).problems
+        const problems = trialVerdictOf(expectation, snapshot).problems
         if (problems.length > 0) return problems
         pending = reference?.compare(snapshot) ?? []
         return pending
@@ -101,12 +105,12 @@ export class Convergence {
   }
 
   /** Undefined if the controller refuses the step's values, although the apiserver has accepted them. */
-  async #record(index: number, lingers = false): Promise<Evidence | undefined> {
+  async #record(index: number, lingers = false): Promise<VerdictEvidence | undefined> {
     const { config, runner, references } = this.#baseline
     const steps = config.steps.filter((_, at) => at === 0 || at === index)
     const [, step] = steps
     const isLikeFirst = step?.objects !== undefined && deepEqual(step.objects, config.steps[1]?.objects)
-    const oracle = (at: number): Oracle | undefined => (at === 0 ? this.#baseline.oracle(0) : undefined)
+    const oracle = (at: number): TrialOracle | undefined => (at === 0 ? this.#baseline.oracle(0) : undefined)
     const waitMs = (): number | undefined => (lingers ? config.recoveryMs : undefined)
     const runs =
       isLikeFirst && !lingers && references[0]?.steps[1]

@@ -4,7 +4,7 @@ import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Baseline } from './baseline.ts'
 import { notComparedAcrossPaths } from './convergence.ts'
 import { perturbationKinds } from './perturbation.ts'
-import type { Progress } from './progress.ts'
+import type { SearchProgress } from './progress.ts'
 import { isWrite, plural } from './report-text.ts'
 import type { ControllerTestCoverage, ControllerTestReport, PerturbationKind } from './types.ts'
 
@@ -23,7 +23,7 @@ const alwaysUncompared =
   "times, UIDs, IP addresses, generated names, managedFields, conditions' messages, conditions in which a type repeats without faults, and a pod's status apart from its phase and readiness"
 const varyingShownMax = 3
 
-export function coverageOf(baseline: Baseline, progress: Progress): ControllerTestCoverage {
+export function controllerCoverageOf(baseline: Baseline, progress: SearchProgress): ControllerTestCoverage {
   const { config, references } = baseline
   const { steps = [], trace = [] } = references[0] ?? {}
   const bookkeeping = trace
@@ -60,7 +60,7 @@ export function coverageOf(baseline: Baseline, progress: Progress): ControllerTe
 function reasonOf(
   kind: PerturbationKind,
   baseline: Baseline,
-  { isPlanned, planned, attempted }: Progress,
+  { isPlanned, planned, attempted }: SearchProgress,
 ): string {
   const { faults, only, shard } = baseline.config
   const own = [...planned.values()].filter((one) => one.kind === kind)

@@ -4,19 +4,19 @@
  */
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { Snapshot, SnapshotObject } from './snapshot.ts'
+import type { StateSnapshot, SnapshotObject } from './snapshot.ts'
 
-export type Group = readonly SnapshotObject[]
+export type ObjectGroup = readonly SnapshotObject[]
 
-export interface Subject {
+export interface ComparedGroup {
   /** `Service default/db`, or `Pod default/db-*` for a group. */
   readonly id: string
   /** One group for each reference. */
-  readonly expected: readonly Group[]
-  readonly found: Group
+  readonly expected: readonly ObjectGroup[]
+  readonly found: ObjectGroup
 }
 
-export interface Difference extends Subject {
+export interface StateDifference extends ComparedGroup {
   /**
    * - `count`: the number of objects.
    * - `deletion`: the controller deleted the object more often.
@@ -33,14 +33,17 @@ export interface Difference extends Subject {
 /** A value that looks random. Unlike a number or a time, it does not occur twice by chance. */
 const token = /^"(<hash \w+>|(?=.*[a-z])[^\s:]{8,})"$/i
 
-export function differencesOf(references: readonly Snapshot[], actual: Snapshot): readonly Difference[] {
-  const subjects = subjectsOf(references, actual)
-  const differences = subjects.flatMap((subject): readonly Difference[] => {
+export function stateDifferencesOf(
+  references: readonly StateSnapshot[],
+  actual: StateSnapshot,
+): readonly StateDifference[] {
+  const subjects = comparedGroupsOf(references, actual)
+  const differences = subjects.flatMap((subject): readonly StateDifference[] => {
     const { id, expected, found } = subject
-    const deletions = ({ deleted }: Snapshot): number => deleted.filter((one) => one === id).length
-    const oldest = (group: Group): number => Math.min(...group.map(({ createdIn }) => createdIn))
+    const deletions = ({ deleted }: StateSnapshot): number => deleted.filter((one) => one === id).length
+    const oldest = (group: ObjectGroup): number => Math.min(...group.map(({ createdIn }) => createdIn))
     const isExpected = expected.every(({ length }) => length > 0)
-    const result: Difference[] = []
+    const result: StateDifference[] = []
     if (isExpected && references.every((reference) => deletions(reference) < deletions(actual)))
       result.push({ ...subject, aspect: 'deletion', path: '' })
     if (expected.some(({ length }) => length !== found.length))
@@ -55,13 +58,16 @@ export function differencesOf(references: readonly Snapshot[], actual: Snapshot)
 }
 
 /** Sorted by id. A name that only some references have is random, and joins the group `Kind namespace/*`. */
-export function subjectsOf(references: readonly Snapshot[], actual?: Snapshot): readonly Subject[] {
+export function comparedGroupsOf(
+  references: readonly StateSnapshot[],
+  actual?: StateSnapshot,
+): readonly ComparedGroup[] {
   const idSets = references.map(({ objects }) => new Set(objects.map(({ id }) => id)))
   const isStable = (id: string): boolean => idSets.every((set) => set.has(id))
   const poolOf = (id: string): string => id.replace(/[^ /]+$/, '*')
   const pools = new Set(idSets.flatMap((set) => [...set].filter((id) => !isStable(id)).map(poolOf)))
-  const grouped = (objects: Group = []): ReadonlyMap<string, Group> => {
-    const groups = new Map<string, Group>()
+  const grouped = (objects: ObjectGroup = []): ReadonlyMap<string, ObjectGroup> => {
+    const groups = new Map<string, ObjectGroup>()
     for (const object of objects) {
       const id = !isStable(object.id) && pools.has(poolOf(object.id)) ? poolOf(object.id) : object.id
       groups.set(id, [...(groups.get(id) ?? []), object])
@@ -77,42 +83,42 @@ export function subjectsOf(references: readonly Snapshot[], actual?: Snapshot): 
   }))
 }
 
-function brokenCopies(differences: readonly Difference[]): readonly Difference[] {
-  const originals = new Map<string, Difference>()
+function brokenCopies(differences: readonly StateDifference[]): readonly StateDifference[] {
+  const originals = new Map<string, StateDifference>()
   return differences
-    .map((difference): Difference | undefined => {
+    .map((difference): StateDifference | undefined => {
       const { aspect, expected, found, path } = difference
       // Which of several pods a status names first is a matter of chance.
       if (aspect !== 'field' || found.length !== 1 || path.startsWith('status.')) return undefined
-      const values = expected.map((group) => textAt(group, path))
+      const values = expected.map((group) => groupTextAt(group, path))
       if (allEqual(values) || !values.every((value) => token.test(value))) return undefined
       const first = originals.get(values.join()) ?? difference
       originals.set(values.join(), first)
-      return textAt(first.found, first.path) === textAt(found, path)
+      return groupTextAt(first.found, first.path) === groupTextAt(found, path)
         ? undefined
         : { ...difference, aspect: 'copy', original: `${first.path} of ${first.id}` }
     })
     .filter(isDefined)
 }
 
-export function differingPaths(groups: readonly Group[]): readonly string[] {
+export function differingPaths(groups: readonly ObjectGroup[]): readonly string[] {
   if (groups.every((group) => deepEqual(group, groups[0]))) return []
-  return pathsOf(groups).filter((path) => !allEqual(groups.map((group) => textAt(group, path))))
+  return groupFieldPaths(groups).filter((path) => !allEqual(groups.map((group) => groupTextAt(group, path))))
 }
 
-export function pathsOf(groups: readonly Group[]): readonly string[] {
+export function groupFieldPaths(groups: readonly ObjectGroup[]): readonly string[] {
   return [...new Set(groups.flat().flatMap(({ fields }) => Object.keys(fields)))].sort()
 }
 
-export function valuesAt(group: Group, path: string): readonly string[] {
+export function groupValuesAt(group: ObjectGroup, path: string): readonly string[] {
   return group
     .map(({ fields }) => fields[path])
     .filter(isDefined)
     .sort()
 }
 
-export function textAt(group: Group, path: string): string {
-  return valuesAt(group, path).join(', ')
+export function groupTextAt(group: ObjectGroup, path: string): string {
+  return groupValuesAt(group, path).join(', ')
 }
 
 export function allEqual(values: readonly unknown[]): boolean {

@@ -2,10 +2,17 @@
  * The differences that are not findings. A controller's behaviour under faults cannot enable an exemption.
  * For each one, verdict.test.ts has a harmless difference that needs it and a bug that it must not hide.
  */
-import { allEqual, type Difference, type Group, pathsOf, textAt, valuesAt } from './differences.ts'
+import {
+  allEqual,
+  type StateDifference,
+  type ObjectGroup,
+  groupFieldPaths,
+  groupTextAt,
+  groupValuesAt,
+} from './differences.ts'
 import { historyMark } from './snapshot.ts'
 
-export interface Circumstances {
+export interface ExemptionContext {
   /** The references applied the step to a fresh cluster, and the run applied it after other steps. */
   readonly isAcrossPaths?: boolean
   /** In the references, the controller could not connect to its pods. */
@@ -13,7 +20,7 @@ export interface Circumstances {
   /** The controller was shown an old custom resource beside the current state of everything else. */
   readonly hasOldSpec?: boolean
   /** If the controller missed a step: how the run differs from fault-free runs that omit that step. */
-  readonly withoutMissedStep?: readonly Difference[]
+  readonly withoutMissedStep?: readonly StateDifference[]
 }
 
 /** The fields by which a resource tells its users whether it works. */
@@ -33,15 +40,15 @@ export const exemptions = {
    * must have a value that some reference has.
    */
   varyingValue: ({ aspect, expected, found, path }) => {
-    const values = expected.map((group) => textAt(group, path))
+    const values = expected.map((group) => groupTextAt(group, path))
     if (aspect !== 'field' || allEqual(values)) return false
-    if (summaryPath.test(path) && found.length === 1) return values.includes(textAt(found, path))
+    if (summaryPath.test(path) && found.length === 1) return values.includes(groupTextAt(found, path))
     return isOptional(expected, path) || !isOptional([...expected, found], path)
   },
 
   /** A map whose keys differ between the references has new ones in every run. */
   randomKey: ({ aspect, expected, path }) => {
-    const paths = pathsOf(expected)
+    const paths = groupFieldPaths(expected)
     if (aspect !== 'field' || paths.includes(path) || summaryPath.test(path)) return false
     const common = paths.filter((one) => !isOptional(expected, one))
     return paths.some((one) => !common.includes(one) && mapOf(one, common) === mapOf(path, common))
@@ -52,14 +59,14 @@ export const exemptions = {
    */
   conditionLog: ({ expected, path }) => {
     const list = /^.*\.conditions(?=\[)/.exec(path)?.[0]
-    return !summaryPath.test(path) && valuesAt(expected.flat(), `${list}${historyMark}`).length > 0
+    return !summaryPath.test(path) && groupValuesAt(expected.flat(), `${list}${historyMark}`).length > 0
   },
 
   /** Controllers often add a condition only once it is true, so its absence says as much as False. */
   absentCondition: ({ expected: [expected = []], found, path }) => {
     const status = `${/^.*\.conditions\[[^\]]*\]/.exec(path)?.[0]}.status`
-    const others = (group: Group): string =>
-      valuesAt(group, status)
+    const others = (group: ObjectGroup): string =>
+      groupValuesAt(group, status)
         .filter((one) => one !== '"False"')
         .join()
     return isOptional([expected, found], status) && others(expected) === others(found)
@@ -103,11 +110,14 @@ export const exemptions = {
   opaqueAnnotation: ({ expected, found, path }, { isAcrossPaths }) =>
     isAcrossPaths &&
     path.startsWith('metadata.annotations.') &&
-    [...expected, found].every((group) => isOpaque(path, textAt(group, path))),
-} satisfies Record<string, (difference: Difference, circumstances: Circumstances) => boolean | undefined>
+    [...expected, found].every((group) => isOpaque(path, groupTextAt(group, path))),
+} satisfies Record<
+  string,
+  (difference: StateDifference, circumstances: ExemptionContext) => boolean | undefined
+>
 
-function isOptional(groups: readonly Group[], path: string): boolean {
-  return !allEqual(groups.map((group) => valuesAt(group, path).length))
+function isOptional(groups: readonly ObjectGroup[], path: string): boolean {
+  return !allEqual(groups.map((group) => groupValuesAt(group, path).length))
 }
 
 function isOpaque(path: string, value: string): boolean {

@@ -1,7 +1,7 @@
 /** Tests a user's controller under faults. See docs/guides/test-controller.md. */
 import { createNodeClock } from '../../lib/platform/node/clock.ts'
 import { Baseline } from './baseline.ts'
-import { configOf } from './config.ts'
+import { testConfigOf } from './config.ts'
 import { parsePerturbation, showsOldSpec } from './perturbation.ts'
 import { findingText } from './report-text.ts'
 import { KnownProblems } from './problems.ts'
@@ -21,14 +21,14 @@ import type {
 export async function testController(
   options: ControllerTestOptions | SampleTestOptions,
 ): Promise<ControllerTestReport> {
-  return search(await configOf(options), createNodeClock())
+  return search(await testConfigOf(options), createNodeClock())
 }
 
 /** Records the fault-free runs, and leaves choosing and shrinking perturbations to a property test. */
 export async function prepareControllerTest(
   options: Omit<ControllerTestOptions, 'only' | 'keepGoing' | 'timeMs' | 'shard'>,
 ): Promise<PreparedControllerTest> {
-  const config = await configOf(options)
+  const config = await testConfigOf(options)
   const runner = await Runner.create(config)
   const baseline = new Baseline(config, runner, new KnownProblems())
   const failed = await baseline.record().finally(() => runner.release())

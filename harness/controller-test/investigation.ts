@@ -2,12 +2,12 @@
  * Turns a failing run into a finding: it is reproduced, compared with one more fault-free run, and then
  * shrunk. A failure that is not reproduced, or that the comparison explains, makes the result inconclusive.
  */
-import type { Write } from '../../cluster/library/clients/fault-proxy.ts'
+import type { ObservedWrite } from '../../cluster/library/clients/fault-proxy.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Baseline } from './baseline.ts'
-import { groupOf, parsePerturbation, type Perturbation } from './perturbation.ts'
+import { perturbationGroupOf, parsePerturbation, type Perturbation } from './perturbation.ts'
 import { haveCommonProblem } from './problems.ts'
-import { ignoreFlags, problemTitle, tally } from './report-text.ts'
+import { ignoreFlags, problemTitle, describeCounts } from './report-text.ts'
 import type { TrialResult } from './trial.ts'
 import type { Finding } from './types.ts'
 
@@ -20,7 +20,7 @@ const shrinkRunsMax = 12
 export async function confirm(baseline: Baseline, result: TrialResult): Promise<TrialResult | string> {
   const failed = { ...result, injected: result.injected.map((one) => withName(baseline, result, one)) }
   if (isCertain(failed)) return failed
-  const title = titleOf(baseline.findingOf(failed))
+  const title = findingTitleOf(baseline.findingOf(failed))
   const advice = timingAdvice(baseline, failed)
   const [isExplained, again] = await Promise.all([baseline.explains(failed), reproduce(baseline, failed)])
   if (isExplained)
@@ -55,12 +55,12 @@ export function timingAdvice(baseline: Baseline, failed: TrialResult): string {
   return flags && `; if this depends on the time, add ${flags}`
 }
 
-export function titleOf({ problems, step }: Finding): string {
+export function findingTitleOf({ problems, step }: Finding): string {
   return `${problems.slice(0, 1).map(problemTitle)} in ${step}`
 }
 
 export function labelOf(run: readonly Perturbation[]): string {
-  return run.length > 1 ? tally(run.map(groupOf)) : (run[0]?.id ?? 'no faults')
+  return run.length > 1 ? describeCounts(run.map(perturbationGroupOf)) : (run[0]?.id ?? 'no faults')
 }
 
 /**
@@ -95,7 +95,12 @@ function withName(baseline: Baseline, { steps }: TrialResult, one: Perturbation)
 }
 
 /** The part of a perturbation's id that selects a write. It omits a name that is generated or obvious. */
-function selectorOf({ references }: Baseline, step: number, writes: readonly Write[], write: Write): string {
+function selectorOf(
+  { references }: Baseline,
+  step: number,
+  writes: readonly ObservedWrite[],
+  write: ObservedWrite,
+): string {
   const { verb, resource, name } = write
   const isNamed = references.every(({ steps }) => {
     const names = new Set(
@@ -107,7 +112,10 @@ function selectorOf({ references }: Baseline, step: number, writes: readonly Wri
   return [step, verb, resource, counted.indexOf(write) + 1, ...(isNamed ? [name] : [])].join(':')
 }
 
-function isAlike(write: Write, { verb, resource }: Pick<Write, 'verb' | 'resource'>): boolean {
+function isAlike(
+  write: ObservedWrite,
+  { verb, resource }: Pick<ObservedWrite, 'verb' | 'resource'>,
+): boolean {
   return write.verb === verb && write.resource === resource
 }
 

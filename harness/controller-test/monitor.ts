@@ -8,7 +8,7 @@
 import { isPodReady } from '../../lib/api/core/pod-conditions.ts'
 import { deepEqual, trusted, valueAt } from '../../lib/api/meta/json.ts'
 import { keyOf } from '../../lib/client/index.ts'
-import type { Pod } from '../../kubelet/pods/pod.ts'
+import type { KubeletPod } from '../../kubelet/pods/pod.ts'
 import type { DefaultAnnotations } from '../../kubelet/runtime/fake/pod-script.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import {
@@ -18,12 +18,12 @@ import {
   writeVerbs,
 } from '../../cluster/library/clients/fault-proxy.ts'
 import type { ManagedController } from '../../cluster/library/clients/managed-controller.ts'
-import type { Change, StateObserver } from '../../cluster/library/clients/state-observer.ts'
+import type { ObservedChange, StateObserver } from '../../cluster/library/clients/state-observer.ts'
 import type { ClientRequest } from '../../cluster/library/clients/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { StepActivity } from './perturbation.ts'
 import { scriptOf } from './pod-rules.ts'
-import { idOf, isCustom, isLock, type Normalizer, type Snapshot } from './snapshot.ts'
+import { idOf, isCustom, isLock, type Normalizer, type StateSnapshot } from './snapshot.ts'
 import { entryChanges, requestWrites, startLine } from './trace-events.ts'
 import type { Problem, TraceEntry } from './types.ts'
 
@@ -41,12 +41,12 @@ export interface MonitorParts {
   readonly proxy: FaultProxy
   readonly controller: ManagedController
   readonly observer: Pick<StateObserver, 'objects' | 'state' | 'revision' | 'checkedRevision' | 'failure'> & {
-    on(event: 'change', listener: (change: Change) => void): unknown
+    on(event: 'change', listener: (change: ObservedChange) => void): unknown
   }
   readonly normalizer: Normalizer
   readonly clock: Pick<Clock, 'wallMs'>
   readonly podRules?: DefaultAnnotations
-  onChange(change: Change): void
+  onChange(change: ObservedChange): void
   /** Receives what the controller prints. */
   onOutput(line: string): void
   /** Whether the controller's webhook servers accept connections. */
@@ -55,7 +55,7 @@ export interface MonitorParts {
   sleep(durationMs: number): Promise<number>
 }
 
-export interface StepRecord extends Omit<StepActivity, 'snapshot' | 'idsByUid'> {
+export interface MonitoredStep extends Omit<StepActivity, 'snapshot' | 'idsByUid'> {
   /** The revision just before the controller's first write: it has seen the step but not reacted yet. */
   viewRevision?: number
   /** The longest silence after which the controller sent a request unprompted, which reveals a timer. */
@@ -74,7 +74,7 @@ export class Monitor {
   readonly trace: TraceEntry[] = []
   /** The id of every object that has changed. */
   readonly idsByUid = new Map<unknown, string>()
-  step: StepRecord = newStep()
+  step: MonitoredStep = newStep()
   /** Idle time since anything happened. */
   quietMs = 0
   /** Idle time since a compared field changed. A heartbeat's timestamp, for example, does not reset it. */
@@ -98,7 +98,7 @@ export class Monitor {
   #lastEventMs = 0
   /** Idle time in this step since a compared field changed. */
   #unchangedMs = 0
-  #snapshot: Snapshot | undefined
+  #snapshot: StateSnapshot | undefined
 
   constructor(parts: MonitorParts) {
     const { proxy, controller, observer } = parts
@@ -179,7 +179,7 @@ export class Monitor {
   }
 
   /** Returns the same object until the state changes. */
-  snapshot(): Snapshot {
+  snapshot(): StateSnapshot {
     const { normalizer, observer } = this.#parts
     this.#snapshot ??= normalizer.snapshot(
       observer.objects,
@@ -199,7 +199,7 @@ export class Monitor {
     const delays = objects.flatMap((object) => {
       const { deletionTimestamp, ownerReferences: owners = [] } = object.metadata
       if (deletionTimestamp || (owners.length > 0 && !owners.some(({ uid }) => uids.has(uid)))) return [0]
-      return object.kind === 'Pod' ? podDelaysMs(trusted<Pod>(object), this.#parts.podRules) : []
+      return object.kind === 'Pod' ? podDelaysMs(trusted<KubeletPod>(object), this.#parts.podRules) : []
     })
     return delays.length === 0 ? undefined : Math.max(...delays)
   }
@@ -226,7 +226,7 @@ export class Monitor {
 
   /** The pods that are unschedulable only because there are too few nodes. */
   unplaced(): readonly string[] {
-    const isCrowdedOut = ({ status }: Pod): boolean =>
+    const isCrowdedOut = ({ status }: KubeletPod): boolean =>
       status?.conditions?.some(
         ({ reason, message = '' }) => reason === 'Unschedulable' && crowding.test(message),
       ) ?? false
@@ -271,7 +271,7 @@ export class Monitor {
     }
   }
 
-  #onChange(change: Change): void {
+  #onChange(change: ObservedChange): void {
     const { type, object, previous } = change
     const { normalizer } = this.#parts
     if (!normalizer.isCompared(object)) return
@@ -331,7 +331,7 @@ export class Monitor {
   }
 }
 
-function newStep(): StepRecord {
+function newStep(): MonitoredStep {
   return {
     writes: [],
     events: [],
@@ -344,7 +344,7 @@ function newStep(): StepRecord {
   }
 }
 
-function podDelaysMs(pod: Pod, rules: DefaultAnnotations | undefined): readonly number[] {
+function podDelaysMs(pod: KubeletPod, rules: DefaultAnnotations | undefined): readonly number[] {
   const { spec, status } = pod
   if (!spec.nodeName || status?.phase === 'Succeeded' || status?.phase === 'Failed') return []
   if (isPodReady(pod) && spec.restartPolicy === 'Always') return []

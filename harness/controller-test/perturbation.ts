@@ -11,9 +11,13 @@
  * Crashes, stale views and skipped states follow Sieve (Sun et al., OSDI 2022).
  */
 import { createHash } from 'node:crypto'
-import { type Write, type WriteFaultKind, writeVerbs } from '../../cluster/library/clients/fault-proxy.ts'
+import {
+  type ObservedWrite,
+  type WriteFaultKind,
+  writeVerbs,
+} from '../../cluster/library/clients/fault-proxy.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { Snapshot } from './snapshot.ts'
+import type { StateSnapshot } from './snapshot.ts'
 import type { ControllerTestOptions, PerturbationKind, ScenarioStep } from './types.ts'
 
 export const perturbationKinds: readonly PerturbationKind[] = [
@@ -50,11 +54,11 @@ export type Perturbation = {
 
 /** What the controller did and saw during one step. */
 export interface StepActivity {
-  readonly writes: Write[]
+  readonly writes: ObservedWrite[]
   readonly events: { readonly resource: string; readonly key: string; readonly resourceVersion?: string }[]
   /** The controller listed with `resourceVersion=0`, or streamed its first list. */
   acceptsStaleLists: boolean
-  readonly snapshot: Snapshot
+  readonly snapshot: StateSnapshot
   readonly idsByUid: ReadonlyMap<unknown, string>
 }
 
@@ -139,7 +143,7 @@ function viewsBeforeDeletions(steps: readonly StepActivity[], viewStep: number):
   return customView ? [...views, customView] : views
 }
 
-export function deletionsOf(writes: readonly Write[], resource: string): readonly Write[] {
+export function deletionsOf(writes: readonly ObservedWrite[], resource: string): readonly ObservedWrite[] {
   return writes.filter((write) => write.resource === resource && write.deletedUids.length > 0)
 }
 
@@ -171,7 +175,11 @@ export function planRuns(
   const rankOf = (one: Perturbation): number => runOrder.indexOf(one.kind) - (isDeletion(one) ? 0.5 : 0)
   for (const one of perturbations.toSorted((a, b) => rankOf(a) - rankOf(b))) {
     const name =
-      one.kind === 'skip' || showsOldSpec(one) ? one.id : isDeletion(one) ? 'stale deletion' : groupOf(one)
+      one.kind === 'skip' || showsOldSpec(one)
+        ? one.id
+        : isDeletion(one)
+          ? 'stale deletion'
+          : perturbationGroupOf(one)
     groups.set(name, [...(groups.get(name) ?? []), one])
   }
   const singles = [...groups.values()]
@@ -188,7 +196,7 @@ export function planRuns(
  * Puts one perturbation into each step of a run. They do not mask each other, because a step starts only
  * after the previous one has reached its expected state.
  */
-export function pack(singles: readonly Perturbation[]): Perturbation[][] {
+export function packPerturbations(singles: readonly Perturbation[]): Perturbation[][] {
   const runs: Perturbation[][] = []
   for (const one of singles) {
     const run = runs.find((other) => other.every(({ step }) => step !== one.step))
@@ -215,7 +223,7 @@ export function showsOldSpec(one: Perturbation): boolean {
   return one.kind === 'stale' && one.isCustomOnly
 }
 
-export function groupOf(one: Perturbation): string {
+export function perturbationGroupOf(one: Perturbation): string {
   return one.kind === 'delay' || one.kind === 'expire' ? `${one.kind} ${one.resource}` : one.kind
 }
 

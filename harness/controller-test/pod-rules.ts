@@ -4,15 +4,15 @@ import { isArray, isObject, trusted } from '../../lib/api/meta/json.ts'
 import { matchesLabels, parseLabelSelector } from '../../lib/api/meta/selector.ts'
 import { parseYaml } from '../../lib/api/meta/yaml.ts'
 import type { Container } from '../../lib/api/types.ts'
-import type { Pod } from '../../kubelet/pods/pod.ts'
+import type { KubeletPod } from '../../kubelet/pods/pod.ts'
 import {
   type ContainerScript,
   containerScript,
   type DefaultAnnotations,
-  prefix,
+  scriptAnnotationPrefix,
 } from '../../kubelet/runtime/fake/pod-script.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import { decodeText } from '../../lib/platform/encoding/text-encoding.ts'
+import { decodeTextFile } from '../../lib/platform/encoding/text-encoding.ts'
 import type { ControllerTestOptions } from './types.ts'
 
 const nestingMax = 10
@@ -20,7 +20,7 @@ const nestingMax = 10
 /** Later rules override earlier ones. @throws TypeError that names the invalid rule */
 export function readPodRules(source: NonNullable<ControllerTestOptions['pods']>): DefaultAnnotations {
   const isFile = typeof source === 'string' || source instanceof URL
-  return isFile ? parsePodRules(decodeText(readFileSync(source))) : podRulesOf(source)
+  return isFile ? parsePodRules(decodeTextFile(readFileSync(source))) : podRulesOf(source)
 }
 
 export function parsePodRules(text: string): DefaultAnnotations {
@@ -32,11 +32,11 @@ export function combinePodRules(all: readonly (DefaultAnnotations | undefined)[]
 }
 
 /** A simulated container has nothing to start, so waiting for its probes would only cost time. */
-export const defaultPodRules: DefaultAnnotations = () => ({ [`${prefix}probe-delay`]: '0s' })
+export const defaultPodRules: DefaultAnnotations = () => ({ [`${scriptAnnotationPrefix}probe-delay`]: '0s' })
 
 /** What the kubelet makes of a container. Undefined if an annotation is invalid. */
 export function scriptOf(
-  pod: Pod,
+  pod: KubeletPod,
   { name, command = ['unknown'], args = [] }: Container,
   rules: DefaultAnnotations | undefined,
 ): ContainerScript | undefined {
@@ -58,7 +58,8 @@ function podRulesOf(given: unknown): DefaultAnnotations {
       if (!isObject(rule)) throw new Error('expected an object')
       const { selector = '', ...settings } = rule
       const texts = Object.entries(settings).map(
-        ([key, value]) => [prefix + key, typeof value === 'string' ? value : JSON.stringify(value)] as const,
+        ([key, value]) =>
+          [scriptAnnotationPrefix + key, typeof value === 'string' ? value : JSON.stringify(value)] as const,
       )
       for (const [key, text] of texts) validate(key, text)
       return { selector: parseLabelSelector(String(selector)), texts }
@@ -74,7 +75,10 @@ function podRulesOf(given: unknown): DefaultAnnotations {
 
 /** Tries the annotation on a pod that has the container which it names. */
 function validate(key: string, text: string): void {
-  const [, name = 'main'] = key.slice(prefix.length).split('.')
-  const pod = trusted<Pod>({ metadata: { annotations: { [key]: text } }, spec: { containers: [{ name }] } })
+  const [, name = 'main'] = key.slice(scriptAnnotationPrefix.length).split('.')
+  const pod = trusted<KubeletPod>({
+    metadata: { annotations: { [key]: text } },
+    spec: { containers: [{ name }] },
+  })
   containerScript(pod, trusted({ arguments: [], owner: { kind: 'main', containerName: name } }))
 }

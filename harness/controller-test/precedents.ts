@@ -2,12 +2,12 @@
  * Tells a fault-free run how long to wait in a step that another such run has finished. The later run can
  * move on as soon as it has the same state, and must wait long if the difference looks like a race.
  */
-import { differencesOf } from './differences.ts'
+import { stateDifferencesOf } from './differences.ts'
 import type { Monitor } from './monitor.ts'
-import type { Snapshot } from './snapshot.ts'
+import type { StateSnapshot } from './snapshot.ts'
 import type { StepOutcome, TrialResult } from './trial.ts'
 import type { Problem } from './types.ts'
-import { racesOf, variationsOf } from './verdict.ts'
+import { racesOf, referenceVariationsOf } from './verdict.ts'
 
 type Likeness = 'same' | 'different' | 'race'
 
@@ -15,7 +15,7 @@ export class Precedents {
   readonly #outcomes = new Map<number, StepOutcome>()
   /** The kinds and paths of fields that have differed between finished steps, such as a password. */
   readonly #varying = new Set<string>()
-  readonly #judged = new WeakMap<Snapshot, Map<number, Likeness>>()
+  readonly #judged = new WeakMap<StateSnapshot, Map<number, Likeness>>()
   readonly #patienceMs: number
   /** Set after two earlier runs. Before that it is not known what varies, so steps may not end early. */
   readonly #mayHurry: boolean
@@ -29,7 +29,7 @@ export class Precedents {
   add(step: number, outcome: StepOutcome): void {
     const first = this.#outcomes.get(step) ?? outcome
     this.#outcomes.set(step, first)
-    for (const field of variationsOf([first.snapshot, outcome.snapshot]).fields)
+    for (const field of referenceVariationsOf([first.snapshot, outcome.snapshot]).fields)
       this.#varying.add(byKind(field))
   }
 
@@ -45,18 +45,18 @@ export class Precedents {
     return result === 'same' && mayHurry && monitor.watchesAll(precedent.watched) ? 0 : undefined
   }
 
-  races(step: number, snapshot: Snapshot): readonly Problem[] {
+  races(step: number, snapshot: StateSnapshot): readonly Problem[] {
     const precedent = this.#outcomes.get(step)
     return precedent ? racesOf({ references: [precedent.snapshot] }, snapshot) : []
   }
 
-  #judge(precedent: Snapshot, snapshot: Snapshot): Likeness {
+  #judge(precedent: StateSnapshot, snapshot: StateSnapshot): Likeness {
     if (racesOf({ references: [precedent] }, snapshot).length > 0) return 'race'
-    const { counts, fields } = variationsOf([precedent, snapshot])
+    const { counts, fields } = referenceVariationsOf([precedent, snapshot])
     const isSame =
       counts.length === 0 &&
       fields.every((field) => this.#varying.has(byKind(field))) &&
-      differencesOf([precedent], snapshot).every(({ aspect }) => aspect !== 'survival')
+      stateDifferencesOf([precedent], snapshot).every(({ aspect }) => aspect !== 'survival')
     return isSame ? 'same' : 'different'
   }
 }

@@ -12,7 +12,7 @@ const margin = 1.25
 /** The rest of the time cannot lead to a verdict. */
 export class TimeShortage extends Error {}
 
-export class Progress {
+export class SearchProgress {
   readonly runs = { total: 0, started: 0, done: 0 }
   /** By id. */
   readonly planned = new Map<string, Perturbation>()

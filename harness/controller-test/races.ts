@@ -2,16 +2,16 @@
  * Finds the differences between two identical runs that chance cannot excuse. A controller may draw names,
  * secrets, times and ports at random, so a field counts only if the inputs are known to determine it.
  */
-import { allEqual, type Difference, textAt, valuesAt } from './differences.ts'
+import { allEqual, type StateDifference, groupTextAt, groupValuesAt } from './differences.ts'
 import { summaryPath } from './exemptions.ts'
-import type { Snapshot } from './snapshot.ts'
+import type { StateSnapshot } from './snapshot.ts'
 
 /** The size of a workload, and what it runs. */
 const workloadPath = /\.(\w*[rR]eplicas|parallelism|completions|suspend|paused|image|(requests|limits)\.\w+)$/
 /** A random token is unlikely to contain a given text of this length by chance. */
 const embeddedLengthMin = 6
 
-export function isRace(difference: Difference, states: readonly Snapshot[]): boolean {
+export function isRace(difference: StateDifference, states: readonly StateSnapshot[]): boolean {
   const { aspect, id, found, path } = difference
   if (summaryPath.test(path)) return found[0]?.isCustom === true
   // ReplicaSets and generated pods only repeat the spec of their owner.
@@ -22,10 +22,10 @@ export function isRace(difference: Difference, states: readonly Snapshot[]): boo
 
 /** Whether just one of the runs has a value here that comes from the spec of a custom resource. */
 function isCopyInOneRun(
-  { expected, found, path }: Difference,
-  [first, ...others]: readonly Snapshot[],
+  { expected, found, path }: StateDifference,
+  [first, ...others]: readonly StateSnapshot[],
 ): boolean {
-  const values = [...expected, found].map((group) => textAt(group, path))
+  const values = [...expected, found].map((group) => groupTextAt(group, path))
   // The path may have a random key.
   if (values.includes('')) return false
   const isCommon = (id: string, source: string, input: string): boolean =>
@@ -58,15 +58,18 @@ function isCopy(
  * Whether a value has only moved. Go iterates a map in random order, and a controller may give a role to any
  * one of its objects.
  */
-function isPermuted({ id, path, expected, found }: Difference, states: readonly Snapshot[]): boolean {
+function isPermuted(
+  { id, path, expected, found }: StateDifference,
+  states: readonly StateSnapshot[],
+): boolean {
   const withoutIndexes = (one: string): string => one.replace(/\[\d+\]/g, '[]')
-  const countIn = ({ objects }: Snapshot, value: string): number =>
+  const countIn = ({ objects }: StateSnapshot, value: string): number =>
     objects
       .filter((object) => object.id.split(' ')[0] === id.split(' ')[0])
       .flatMap(({ fields }) => Object.entries(fields))
       .filter(([other, text]) => text === value && withoutIndexes(other) === withoutIndexes(path)).length
   return [...expected, found].some((group) => {
-    const values = valuesAt(group, path)
+    const values = groupValuesAt(group, path)
     return (
       values.length > 0 && values.every((value) => allEqual(states.map((state) => countIn(state, value))))
     )

@@ -41,7 +41,7 @@ export function findingText(finding: Finding): string {
   ].join('')
 }
 
-export function summaryOf({
+export function controllerTestSummary({
   result,
   findings,
   runs,
@@ -72,7 +72,7 @@ export function plural(count: number, noun: string): string {
 }
 
 /** `a, b ×2` */
-export function tally(names: readonly string[]): string {
+export function describeCounts(names: readonly string[]): string {
   const counts = new Map<string, number>()
   for (const name of names) counts.set(name, (counts.get(name) ?? 0) + 1)
   return Array.from(counts, ([name, count]) => (count > 1 ? `${name} ×${count}` : name)).join(', ')

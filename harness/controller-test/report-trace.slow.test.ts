@@ -1,6 +1,6 @@
 /** What the page of a controller test holds, and whom it blames. */
 import t from 'tap'
-import { encodeMessage, sealEnvelope } from '../../lib/api/meta/protobuf.ts'
+import { encodeApiMessage, sealEnvelope } from '../../lib/api/meta/protobuf.ts'
 import { definitionByGvk } from '../../lib/api/meta/schema.ts'
 import { type ControllerTestOptions, resources, testController } from '../../cli/exports/index.ts'
 import { WatchRelay } from '../../cluster/library/clients/watch-relay.ts'
@@ -9,15 +9,15 @@ import { changesIn, suspectOf } from '../../lib/trace/objects.ts'
 import { decodeReport } from '../../lib/trace/trace.ts'
 import { common, create, onBoats, putMap } from './boats.fixture.ts'
 import { unmetCondition } from './scenario.ts'
-import { reportPage } from './report-trace.ts'
-import { entryChanges, eventsOf, requestWrites } from './trace-events.ts'
+import { controllerReportPage } from './report-trace.ts'
+import { entryChanges, traceEventsOf, requestWrites } from './trace-events.ts'
 
 const timeout = 120_000
 t.setTimeout(timeout)
 
 async function pageOf(options: Pick<ControllerTestOptions, 'controller' | 'invariants' | 'only'>) {
   const report = await testController({ ...common, scenario: [create], ...options })
-  const page = reportPage('operator', report, () => 'replay')
+  const page = controllerReportPage('operator', report, () => 'replay')
   const { trace } = decodeReport(/type="application\/json">(.*?)<\/script>/s.exec(page)?.[1] ?? '')
   return { report, page, trace, suspect: suspectOf(changesIn(trace.events), trace.findings[0]) }
 }
@@ -110,7 +110,7 @@ t.test('the preconditions of protobuf requests are shown, and an eviction has it
     ['policy', 'Eviction', { metadata: blank, deleteOptions }, ['uid u']],
   ] as const
   for (const [group, kind, fields, preconditions] of cases) {
-    const raw = encodeMessage(fields, defined(definitionByGvk({ group, version: 'v1', kind }), kind))
+    const raw = encodeApiMessage(fields, defined(definitionByGvk({ group, version: 'v1', kind }), kind))
     const body = sealEnvelope({ apiVersion: group ? `${group}/v1` : 'v1', kind, raw })
     const url = `/api/v1/namespaces/default/pods/a${kind === 'Eviction' ? '/eviction' : ''}`
     const request = { atMs: 0, verb: 'delete', resource: 'pods', name: 'a', url, status: 200 }
@@ -131,7 +131,7 @@ t.test('the preconditions of protobuf requests are shown, and an eviction has it
     })
     const change = { type: 'change', text: '', atMs: 1 } as const
     entryChanges.set(change, { type: 'deleted', object, previous: object, revision: 5 })
-    const [found] = changesIn(eventsOf([{ type: 'request', request }, change]))
+    const [found] = changesIn(traceEventsOf([{ type: 'request', request }, change]))
     t.same([found?.author, found?.request?.preconditions], ['The controller', preconditions], kind)
   }
 })

@@ -1,7 +1,7 @@
 /** Puts a controller test into the player's page, with a run for each finding and one without faults. */
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import { type Change, changesIn, involvedObjects } from '../../lib/trace/objects.ts'
-import { emptyTrace, type Report, type Trace } from '../../lib/trace/trace.ts'
+import { type TracedChange, changesIn, involvedObjects } from '../../lib/trace/objects.ts'
+import { emptyTrace, type TraceReport, type Trace } from '../../lib/trace/trace.ts'
 import { logsOf, pageOf } from '../report/report-page.ts'
 import { faultCounts, gapLines } from './coverage.ts'
 import {
@@ -12,9 +12,9 @@ import {
   isFault,
   isWrite,
   requestText,
-  summaryOf,
+  controllerTestSummary,
 } from './report-text.ts'
-import { eventsOf } from './trace-events.ts'
+import { traceEventsOf } from './trace-events.ts'
 import type { ControllerTestReport, Finding, Problem, TraceEntry } from './types.ts'
 
 const headlines = { held: '✓ held', violated: '✗ violated', unknown: '? inconclusive' } as const
@@ -32,16 +32,23 @@ const rules: Readonly<Record<Problem['type'], string>> = {
 }
 const writesShown = { beforeFault: 3, total: 12 }
 
-export function reportPage(
+export function controllerReportPage(
   controller: string,
   report: ControllerTestReport,
   replayCommand: (finding: Finding) => string,
 ): string {
   const { result, findings, doubts, notes, varyingFields, referenceTrace, inconclusiveTrace } = report
-  const runOf = (label: string, entries: readonly TraceEntry[]): Report => {
+  const runOf = (label: string, entries: readonly TraceEntry[]): TraceReport => {
     const trace = traceOf(entries)
     return {
-      ...{ label, result, headline: headlines[result], title: controller, summary: summaryOf(report), trace },
+      ...{
+        label,
+        result,
+        headline: headlines[result],
+        title: controller,
+        summary: controllerTestSummary(report),
+        trace,
+      },
       commands: [],
       warnings: doubts,
       setting: faultCounts(report) && `Faults injected: ${faultCounts(report)}`,
@@ -52,7 +59,7 @@ export function reportPage(
       },
     }
   }
-  const failed = findings.map((finding): Report => {
+  const failed = findings.map((finding): TraceReport => {
     const run = runOf(`Finding in ${finding.step}`, finding.trace)
     return {
       ...run,
@@ -73,7 +80,7 @@ export function reportPage(
   ]
   return pageOf(
     { ...first, others },
-    [`${controller}: ${summaryOf(report)}`, ...doubts, ...findings.map(findingText)].join('\n'),
+    [`${controller}: ${controllerTestSummary(report)}`, ...doubts, ...findings.map(findingText)].join('\n'),
   )
 }
 
@@ -82,7 +89,7 @@ function traceOf(entries: readonly TraceEntry[]): Trace {
     const { atMs } = entry.type === 'request' ? entry.request : entry
     return { label: entryText(entry), targets: [], startMs: atMs, endMs: atMs }
   })
-  return { ...emptyTrace, events: eventsOf(entries), faults }
+  return { ...emptyTrace, events: traceEventsOf(entries), faults }
 }
 
 function findingsOf(finding: Finding, { events }: Trace): Trace['findings'] {
@@ -110,10 +117,10 @@ function findingsOf(finding: Finding, { events }: Trace): Trace['findings'] {
 
 /** The controller's write that caused a problem. There is none if the mistake was to omit a write. */
 function suspectAmong(
-  changes: readonly Change[],
+  changes: readonly TracedChange[],
   { type, details }: Problem,
   finding: Finding,
-): Change | undefined {
+): TracedChange | undefined {
   const stepMs =
     finding.trace
       .map((entry) => (entry.type === 'step' ? entry.atMs : undefined))
@@ -132,7 +139,7 @@ function suspectAmong(
 }
 
 /** The writes of both runs side by side, in the step of the first fault, or else in the failing step. */
-function writesTable(trace: readonly TraceEntry[], reference: readonly TraceEntry[]): Report['table'] {
+function writesTable(trace: readonly TraceEntry[], reference: readonly TraceEntry[]): TraceReport['table'] {
   const isShown = (entry: TraceEntry) => isWrite(entry) || entry.type === 'step' || entry.type === 'fault'
   const own = trace.filter(isShown)
   const expected = reference.filter(isShown)

@@ -3,10 +3,10 @@ import type { ClientRequest } from '../../cluster/library/clients/types.ts'
 import type { Baseline } from './baseline.ts'
 import type { Config } from './config.ts'
 import { refusedWritesIn } from './refused-writes.ts'
-import { plural, requestText, tally } from './report-text.ts'
+import { plural, requestText, describeCounts } from './report-text.ts'
 import type { Results } from './results.ts'
 import { changeText, type Outline, stepFiles } from './samples/outline.ts'
-import { variationsOf } from './verdict.ts'
+import { referenceVariationsOf } from './verdict.ts'
 
 export interface Review {
   /** The writes of each step. */
@@ -23,7 +23,7 @@ export interface Review {
 
 const refusalsShownMax = 3
 
-export function reviewOf(baseline: Baseline): Review {
+export function baselineReviewOf(baseline: Baseline): Review {
   const { steps = [], trace = [] } = baseline.references[0] ?? {}
   const width = Math.max(...baseline.config.steps.map(({ name }) => name.length))
   const lines: string[] = []
@@ -43,12 +43,12 @@ export function reviewOf(baseline: Baseline): Review {
     const refused = refusals.map((byStep) => byStep.get(name) ?? []).find(({ length }) => length > 0) ?? []
     isBroken ||= refused.length > 0
     doubts.push(...refused.slice(0, refusalsShownMax).map((request) => refusalText(name, request)))
-    const summary = tally([
+    const summary = describeCounts([
       ...writes.map(({ verb, resource }) => `${verb} ${resource}`),
       ...refused.map(({ verb, resource, status }) => `${verb} ${resource} (refused with ${status})`),
     ])
     if (index > 0 || summary !== '') lines.push(`${name.padEnd(width)}  ${summary || 'no writes'}`)
-    for (const id of variationsOf(baseline.evidence(index).references).counts)
+    for (const id of referenceVariationsOf(baseline.evidence(index).references).counts)
       (isRevision(id) ? notes : doubts).push(
         `after ${name}, the number of ${id} differs between fault-free runs`,
       )

@@ -6,27 +6,27 @@ import { defined } from '../../lib/platform/assert.ts'
 import { type Clock, sleep } from '../../lib/platform/clock.ts'
 import { createNodeClock } from '../../lib/platform/node/clock.ts'
 import { Semaphore } from '../../lib/platform/async/semaphore.ts'
-import type { Backend } from '../../cluster/library/backend.ts'
+import type { ClusterBackend } from '../../cluster/library/backend.ts'
 import { type OpenConnection, openConnection } from '../../cluster/library/clients/connection.ts'
 import { type Launcher, ManagedController } from '../../cluster/library/clients/managed-controller.ts'
 import { StateObserver } from '../../cluster/library/clients/state-observer.ts'
-import { openSnapshot, type Snapshot } from '../../cluster/library/snapshot.ts'
-import { openCluster } from '../../cluster/library/start-cluster.ts'
+import { openSnapshot, type LibrarySnapshot } from '../../cluster/library/snapshot.ts'
+import { openLibraryCluster } from '../../cluster/library/start-cluster.ts'
 import type { Cluster } from '../../cluster/library/types.ts'
 import type { Config } from './config.ts'
 import type { MonitorParts } from './monitor.ts'
 import { combinePodRules, defaultPodRules } from './pod-rules.ts'
 import { missingThings, unreachableText } from './project/missing-things.ts'
-import { type Mount, mountsOf } from './project/mounts.ts'
+import { type ProjectMount, mountsOf } from './project/mounts.ts'
 import { placeholderPod, redirectServices, StandIn, type StandInParts } from './project/stand-in.ts'
-import { namespaceProblem, Sandbox, type SandboxOptions } from './sandbox/sandbox.ts'
+import { namespaceProblem, ControllerSandbox, type SandboxOptions } from './sandbox/sandbox.ts'
 import { isLock, Normalizer } from './snapshot.ts'
-import { Trial, type TrialPlan, type TrialResult } from './trial.ts'
+import { ControllerTrial, type TrialPlan, type TrialResult } from './trial.ts'
 import type { UnfinishedRun } from './unfinished-run.ts'
 
 interface Placement {
   /** Undefined if the controller simply runs on the machine. */
-  readonly sandbox: (SandboxOptions & { readonly mounts: readonly Mount[] }) | undefined
+  readonly sandbox: (SandboxOptions & { readonly mounts: readonly ProjectMount[] }) | undefined
   readonly jobs: number
   readonly notes: readonly string[]
 }
@@ -48,11 +48,11 @@ export class Runner {
   readonly #config: RunnerConfig
   readonly #permits: Semaphore
   readonly #normalizer: Normalizer
-  readonly #idle: Sandbox[] = []
+  readonly #idle: ControllerSandbox[] = []
   readonly #pending = new Set<Promise<unknown>>()
-  #installed: Promise<Snapshot> | undefined
+  #installed: Promise<LibrarySnapshot> | undefined
   /** The cluster after the controller's first start, in which the controller may have generated keys. */
-  #initialized: Snapshot | undefined
+  #initialized: LibrarySnapshot | undefined
 
   private constructor(config: RunnerConfig, placement: Placement) {
     this.#config = config
@@ -78,7 +78,7 @@ export class Runner {
       this.runs += 1
       onProgress?.({ type: 'run', text })
       const options = this.placement.sandbox
-      const sandbox = options && (this.#idle.pop() ?? (await Sandbox.open(options)))
+      const sandbox = options && (this.#idle.pop() ?? (await ControllerSandbox.open(options)))
       try {
         return await this.#runIn(sandbox, { ...this.#config, steps, settleMs, recoveryMs }, plan)
       } finally {
@@ -95,7 +95,11 @@ export class Runner {
     await Promise.all(this.#idle.splice(0).map((sandbox) => sandbox.close()))
   }
 
-  async #runIn(sandbox: Sandbox | undefined, config: Config, plan: TrialPlan): Promise<TrialResult> {
+  async #runIn(
+    sandbox: ControllerSandbox | undefined,
+    config: Config,
+    plan: TrialPlan,
+  ): Promise<TrialResult> {
     const { project } = config
     const isCold = plan.isCold || plan.perturbations?.some(({ step }) => step === 0)
     this.#installed ??= install(config)
@@ -104,14 +108,14 @@ export class Runner {
       config.steps[0]?.podRules,
       config.cluster.defaultAnnotations,
     ])
-    const { cluster, backend } = await openCluster({
+    const { cluster, backend } = await openLibraryCluster({
       ...config.cluster,
       from: (!isCold && this.#initialized) || (await this.#installed),
       defaultAnnotations: podRules,
       seed: plan.seed,
     })
     const cleanups: (() => unknown)[] = [() => cluster.close()]
-    let trial: Trial | undefined
+    let trial: ControllerTrial | undefined
     let result: TrialResult | undefined
     try {
       const pod = project && (await placeholderPod(cluster, project))
@@ -146,7 +150,7 @@ export class Runner {
         isServing: async () => (await Promise.all(ports.map(acceptsTls))).every(Boolean),
         sleep: (ms) => backend.track(sleepOnAll([backend.platform.clock, ...realClocks], ms)),
       }
-      trial = new Trial(config, plan, parts)
+      trial = new ControllerTrial(config, plan, parts)
       cleanups.push(this.#keepIfCutShort(trial))
       result = await trial.run(cluster, async ({ writes }) => {
         // A snapshot omits Leases. A lock in a ConfigMap or an Endpoints would stay held in later runs.
@@ -161,7 +165,7 @@ export class Runner {
     }
   }
 
-  #keepIfCutShort(trial: Trial): () => void {
+  #keepIfCutShort(trial: ControllerTrial): () => void {
     const keep = (): void => {
       this.unfinished.push(trial.soFar())
     }
@@ -171,7 +175,7 @@ export class Runner {
 
   /** A controller that starts in the sandbox, and as the Deployment's container if there is one. */
   #sandboxed(
-    { platform }: Backend,
+    { platform }: ClusterBackend,
     connection: OpenConnection,
     {
       sandbox,
@@ -199,8 +203,8 @@ export class Runner {
 }
 
 /** The state from which every run starts. */
-async function install({ cluster: settings, manifests, project }: Config): Promise<Snapshot> {
-  const { cluster } = await openCluster({ ...settings, manifests, defaultAnnotations: undefined })
+async function install({ cluster: settings, manifests, project }: Config): Promise<LibrarySnapshot> {
+  const { cluster } = await openLibraryCluster({ ...settings, manifests, defaultAnnotations: undefined })
   try {
     if (project) await placeholderPod(cluster, project)
     await cluster.apply(...(project?.webhookConfigurations ?? []))

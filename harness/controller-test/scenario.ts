@@ -19,7 +19,7 @@ import { parsePodRules, readPodRules } from './pod-rules.ts'
 import type { ScenarioStep } from './types.ts'
 import { isWebhookFailure } from './webhook-errors.ts'
 
-export interface Step extends ScenarioStep {
+export interface PreparedStep extends ScenarioStep {
   /** The objects that the step applies, if it is a manifest. */
   readonly objects?: readonly NamedObject[]
   /** Set for a `*.pods.yaml` file, which is not a step but applies to the whole scenario. */
@@ -32,7 +32,7 @@ const podRulesName = /\.pods\.yaml$/i
 const outputLinesMax = 20
 const webhookRetry = { delayMs: 100, attemptsMax: 300 }
 
-export function readScenario(location: string | URL): readonly Step[] {
+export function readScenario(location: string | URL): readonly PreparedStep[] {
   const path = typeof location === 'string' ? resolve(location) : fileURLToPath(location)
   if (!statSync(path).isDirectory()) return withStep([], path)
   return readdirSync(path)
@@ -43,7 +43,7 @@ export function readScenario(location: string | URL): readonly Step[] {
     .reduce(withStep, [])
 }
 
-export function stepsOfFiles(files: Readonly<Record<string, string>>): readonly Step[] {
+export function stepsOfFiles(files: Readonly<Record<string, string>>): readonly PreparedStep[] {
   return Object.entries(files).map(([name, text]) =>
     podRulesName.test(name)
       ? { name, run: () => {}, podRules: parsePodRules(text) }
@@ -52,7 +52,7 @@ export function stepsOfFiles(files: Readonly<Record<string, string>>): readonly 
 }
 
 /** Adds the file at `path` to the steps. A `*.wait.yaml` file becomes a condition of the step before it. */
-function withStep(steps: readonly Step[], path: string): readonly Step[] {
+function withStep(steps: readonly PreparedStep[], path: string): readonly PreparedStep[] {
   const name = basename(path)
   if (!/\.(ya?ml|json)$/i.test(name)) return [...steps, scriptStep(path)]
   if (podRulesName.test(name)) return [...steps, { name, run: () => {}, podRules: readPodRules(path) }]
@@ -61,11 +61,11 @@ function withStep(steps: readonly Step[], path: string): readonly Step[] {
   const last = steps.at(-1)
   if (last === undefined || last.podRules)
     throw new TypeError(`${path} must sort after the step that it waits for`)
-  const unmet: Step['unmet'] = (state) => last.unmet?.(state) ?? unmetCondition(objects, state)
+  const unmet: PreparedStep['unmet'] = (state) => last.unmet?.(state) ?? unmetCondition(objects, state)
   return [...steps.slice(0, -1), { ...last, unmet }]
 }
 
-function manifestStep(name: string, objects: readonly NamedObject[]): Step {
+function manifestStep(name: string, objects: readonly NamedObject[]): PreparedStep {
   if (/\.delete\.\w+$/i.test(name)) {
     const run = async (cluster: Cluster): Promise<void> => {
       for (const object of objects)
@@ -99,7 +99,7 @@ async function despiteRestarts(cluster: Cluster, write: () => Promise<void>): Pr
   }
 }
 
-function scriptStep(path: string): Step {
+function scriptStep(path: string): PreparedStep {
   const isExecutable = (statSync(path).mode & 0o111) !== 0
   if (!isExecutable && !path.endsWith('.sh'))
     throw new TypeError(`step ${path} is neither a manifest nor executable; run chmod +x on it, or move it`)

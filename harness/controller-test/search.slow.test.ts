@@ -13,12 +13,12 @@ import {
 import { boats, common, create, onBoats, putMap, sample } from './boats.fixture.ts'
 import { gapLines } from './coverage.ts'
 import { databaseDefinition } from './known-bugs/database.fixture.ts'
-import { scenarioOf } from './known-bugs/known-bug.fixture.ts'
+import { knownBugScenario } from './known-bugs/known-bug.fixture.ts'
 import { runOperator } from './known-bugs/operator.fixture.ts'
-import { divide, pack, parsePerturbation, planRuns } from './perturbation.ts'
+import { divide, packPerturbations, parsePerturbation, planRuns } from './perturbation.ts'
 import { boatDefinition } from './project/project.fixture.ts'
 import { junitReport } from './report-junit.ts'
-import { reportPage } from './report-trace.ts'
+import { controllerReportPage } from './report-trace.ts'
 import { UntestableError } from './search.ts'
 
 const timeout = 600_000
@@ -235,7 +235,7 @@ t.test('shards divide the runs, and a packed run has one fault in each step', as
     [6, 6],
   )
   t.same(
-    pack(all).map((run) => run.map(({ step }) => step)),
+    packPerturbations(all).map((run) => run.map(({ step }) => step)),
     Array.from({ length: 6 }, () => [1, 2]),
   )
 })
@@ -295,7 +295,7 @@ t.test("a run that does not settle leaves a report with the controller's output"
   )
   t.match(error, { message: /did not settle within 1 s\n.*still looking/ })
   t.match(
-    error instanceof UntestableError && reportPage('boats', error.report, () => ''),
+    error instanceof UntestableError && controllerReportPage('boats', error.report, () => ''),
     /"title":"boats".*get boats b1 → 404.*still looking/s,
   )
 })
@@ -316,7 +316,7 @@ t.test(
         return pass.remove(resources.configMaps, pass.get(resources.configMaps, 'ui'), { isByName: true })
       })
     }
-    const scenario = scenarioOf({ steps: [{ uiPort: 80 }, { uiPort: 0 }, { uiPort: 80 }] })
+    const scenario = knownBugScenario({ steps: [{ uiPort: 80 }, { uiPort: 0 }, { uiPort: 80 }] })
     const { findings } = await testController({
       ...common,
       manifests: [databaseDefinition],

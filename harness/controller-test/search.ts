@@ -13,22 +13,22 @@ import { Semaphore } from '../../lib/platform/async/semaphore.ts'
 import { Baseline, throwIfUnfinished } from './baseline.ts'
 import { type Config, withStartup } from './config.ts'
 import { Convergence } from './convergence.ts'
-import { coverageOf } from './coverage.ts'
+import { controllerCoverageOf } from './coverage.ts'
 import { firstPlan, timingFor } from './first-run.ts'
-import { confirm, labelOf, timingAdvice, titleOf } from './investigation.ts'
+import { confirm, labelOf, timingAdvice, findingTitleOf } from './investigation.ts'
 import {
   divide,
-  pack,
+  packPerturbations,
   type Perturbation,
   parsePerturbation,
   perturbationKinds,
   planRuns,
 } from './perturbation.ts'
 import { haveCommonProblem } from './problems.ts'
-import { Progress, TimeShortage } from './progress.ts'
-import { plural, tally } from './report-text.ts'
+import { SearchProgress, TimeShortage } from './progress.ts'
+import { plural, describeCounts } from './report-text.ts'
 import { type Confirmed, Results } from './results.ts'
-import { describeOutline, type Review, reviewOf } from './review.ts'
+import { describeOutline, type Review, baselineReviewOf } from './review.ts'
 import { Runner } from './runner.ts'
 import { type Outline, stepFiles } from './samples/outline.ts'
 import { probeSamples } from './samples/probe.ts'
@@ -37,7 +37,7 @@ import { convergenceOf, shrinkAll } from './shrink.ts'
 import type { TrialResult } from './trial.ts'
 import type { ControllerTestReport } from './types.ts'
 import { describeUnfinished, keepsExiting } from './unfinished-run.ts'
-import { variationsOf } from './verdict.ts'
+import { referenceVariationsOf } from './verdict.ts'
 
 type Run = readonly Perturbation[]
 
@@ -80,7 +80,7 @@ export async function search(config: Config, clock: Clock): Promise<ControllerTe
 
 class Search {
   readonly #results: Results
-  readonly #progress: Progress
+  readonly #progress: SearchProgress
   /** One failure is investigated at a time, so that the next one can be recognized as the same. */
   readonly #investigating = new Semaphore(1)
   /** Replaced once the first run has chosen the steps and the settle time. */
@@ -96,7 +96,7 @@ class Search {
   constructor(baseline: Baseline, results: Results, clock: Clock) {
     this.#baseline = baseline
     this.#results = results
-    this.#progress = new Progress(clock, baseline.runner.placement.jobs, baseline.config.timeMs)
+    this.#progress = new SearchProgress(clock, baseline.runner.placement.jobs, baseline.config.timeMs)
   }
 
   get #config(): Config {
@@ -125,14 +125,14 @@ class Search {
   #result(): ControllerTestReport {
     const baseline = this.#baseline
     const varying = this.#config.steps.flatMap(
-      (_, step) => variationsOf(baseline.evidence(step).references).fields,
+      (_, step) => referenceVariationsOf(baseline.evidence(step).references).fields,
     )
     const summary = this.#results.summary()
     const { planned, injected } = this.#progress
     return {
       ...summary,
       varyingFields: [...new Set(varying)],
-      coverage: coverageOf(baseline, this.#progress),
+      coverage: controllerCoverageOf(baseline, this.#progress),
       runs: baseline.runner.runs,
       perturbations: { planned: planned.size, injected: injected.size },
       referenceTrace: baseline.references[0]?.trace ?? [],
@@ -150,7 +150,7 @@ class Search {
       const text = describeUnfinished(run)
       // After the search has stopped, a run can only repeat the finding that stopped it.
       if (text === undefined || this.#isStopped) continue
-      if (keepsExiting(run)) this.#doubt(text, run)
+      if (keepsExiting(run)) this.#addInconclusiveReason(text, run)
       else this.#results.notes.add(text)
     }
   }
@@ -221,7 +221,7 @@ class Search {
     const baseline = new Baseline({ ...config, ...timing, steps }, runner, known, references)
     this.#baseline = baseline
     this.#outline = probe?.outline
-    const isFutile = !baseline.lacksStub && !reviewOf(baseline).isTestable
+    const isFutile = !baseline.lacksStub && !baselineReviewOf(baseline).isTestable
     if (probe) describeOutline(this.#results, baseline.config, { outline: probe.outline, isFutile })
     if (settleMs)
       this.#results.tell({
@@ -250,7 +250,7 @@ class Search {
   }
 
   #review(): Review {
-    const review = reviewOf(this.#baseline)
+    const review = baselineReviewOf(this.#baseline)
     for (const text of review.lines.slice(this.#reportedLines)) this.#results.tell({ text })
     this.#reportedLines = review.lines.length
     for (const doubt of review.doubts) this.#results.doubts.add(doubt)
@@ -279,7 +279,7 @@ class Search {
     const { patienceMs } = baseline
     const seen = baseline.race(step)
     if (seen === undefined) return false
-    const title = `${titleOf(baseline.findingOf(seen))} (${seen.problems[0]?.details.join(', ')})`
+    const title = `${findingTitleOf(baseline.findingOf(seen))} (${seen.problems[0]?.details.join(', ')})`
     this.#results.unconfirmed.add(title)
     const isLate = (): boolean => baseline.lateChangeMs(step) > this.#config.settleMs
     // A race may depend on how soon a step follows the one before it, so both paces are tried.
@@ -317,7 +317,7 @@ class Search {
       if (failed.doubt) this.#results.doubts.add(`without faults, ${failed.doubt}`)
       for (const note of convergence.notesOf(failed)) this.#results.notes.add(note)
       if (this.#baseline.known.hasAll(failed.problems)) return
-      const title = titleOf(convergence.findingOf(failed))
+      const title = findingTitleOf(convergence.findingOf(failed))
       this.#results.tell({ text: `without faults: ${title}` })
       this.#results.unconfirmed.add(title)
       const isExplained = await convergence.explains(failed)
@@ -325,7 +325,7 @@ class Search {
       this.#results.unconfirmed.delete(title)
       if (again === undefined) continue
       if (!haveCommonProblem(again.problems, failed.problems.slice(0, 1)))
-        return this.#doubt(
+        return this.#addInconclusiveReason(
           `seen but not reproduced: ${title}, with no faults${timingAdvice(this.#baseline, failed)}`,
           failed,
         )
@@ -342,10 +342,10 @@ class Search {
       .map((batch) => batch.filter(({ id }) => !this.#progress.attempted.has(id)))
       .filter(({ length }) => length > 0)
       .flatMap((batch) => (!only && batch[0]?.kind === 'crash' ? divide(batch, jobs) : [batch]))
-    const queue = [...batches, ...pack(plan.singles)]
+    const queue = [...batches, ...packPerturbations(plan.singles)]
     this.#progress.plan(queue)
     const planned = [...this.#progress.planned.values()]
-    const kinds = tally(
+    const kinds = describeCounts(
       perturbationKinds.flatMap((kind) => planned.filter((one) => one.kind === kind).map(() => kind)),
     )
     this.#results.tell({
@@ -394,7 +394,7 @@ class Search {
       this.#testedStep = this.#baseline.lastRecordedStep
       if (result.doubt) this.#results.doubts.add(`with ${labelOf(run)}, ${result.doubt}`)
       if (this.#baseline.known.hasAll(result.problems)) return outcome
-      const title = `${titleOf(this.#baseline.findingOf(result))}, with ${labelOf(result.injected)}`
+      const title = `${findingTitleOf(this.#baseline.findingOf(result))}, with ${labelOf(result.injected)}`
       this.#results.unconfirmed.add(title)
       const isExplained = await this.#investigating
         .run(() => this.#investigate(result, title))
@@ -411,12 +411,14 @@ class Search {
   async #investigate(failed: TrialResult, title: string): Promise<boolean> {
     const baseline = this.#baseline
     if (this.#isStopped || baseline.known.hasAll(failed.problems)) return true
-    this.#results.tell({ text: `with ${labelOf(failed.injected)}: ${titleOf(baseline.findingOf(failed))}` })
+    this.#results.tell({
+      text: `with ${labelOf(failed.injected)}: ${findingTitleOf(baseline.findingOf(failed))}`,
+    })
     const confirmed = await confirm(baseline, failed)
     this.#results.unconfirmed.delete(title)
     if ((await this.#checkRace(failed.steps.length - 1)) && baseline.known.hasAll(failed.problems))
       return true
-    if (typeof confirmed === 'string') this.#doubt(confirmed, failed)
+    if (typeof confirmed === 'string') this.#addInconclusiveReason(confirmed, failed)
     if (typeof confirmed === 'string' || baseline.known.hasAll(confirmed.problems)) return false
     this.#isStopped = !this.#config.keepGoing
     this.#confirm({ finding: baseline.findingOf(confirmed), outline: this.#outline, run: confirmed })
@@ -427,11 +429,11 @@ class Search {
     this.#results.confirmed.push(confirmed)
     this.#baseline.known.add(confirmed.finding.problems)
     this.#results.tell({
-      text: `confirmed ${titleOf(confirmed.finding)}; details follow at the end, or after Ctrl-C`,
+      text: `confirmed ${findingTitleOf(confirmed.finding)}; details follow at the end, or after Ctrl-C`,
     })
   }
 
-  #doubt(text: string, { trace }: Pick<TrialResult, 'trace'>): void {
+  #addInconclusiveReason(text: string, { trace }: Pick<TrialResult, 'trace'>): void {
     this.#results.doubts.add(text)
     this.#baseline.runner.inconclusiveTrace ??= trace
   }

@@ -3,7 +3,7 @@ import t from 'tap'
 import { createNodeClock } from '../../lib/platform/node/clock.ts'
 import { type ControllerProgram, resources, startCluster, testController } from '../../cli/exports/index.ts'
 import { boats, common, create, onBoats, putMap, sample, setStatus } from './boats.fixture.ts'
-import { configOf } from './config.ts'
+import { testConfigOf } from './config.ts'
 import { boatDefinition } from './project/project.fixture.ts'
 import { search } from './search.ts'
 import { isWebhookFailure } from './webhook-errors.ts'
@@ -41,7 +41,7 @@ t.test(
         throw error
       })
     }
-    const report = await search(await configOf({ ...options, controller, timeMs: 10 * timeout }), {
+    const report = await search(await testConfigOf({ ...options, controller, timeMs: 10 * timeout }), {
       ...createNodeClock(),
       setTimer: (_, callback) => {
         endTime = callback

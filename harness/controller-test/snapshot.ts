@@ -23,7 +23,7 @@ export interface SnapshotObject {
   readonly createdIn: number
 }
 
-export interface Snapshot {
+export interface StateSnapshot {
   readonly objects: readonly SnapshotObject[]
   /** One id for each object that the controller has deleted since the run began. */
   readonly deleted: readonly string[]
@@ -108,7 +108,7 @@ export class Normalizer {
     all: readonly ApiObject[],
     deleted: readonly string[],
     creations?: ReadonlyMap<unknown, number>,
-  ): Snapshot {
+  ): StateSnapshot {
     const objects = all
       .filter((object) => this.isCompared(object))
       .map((object) => ({

@@ -1,11 +1,15 @@
 /** Converts the entries of one run into the player's events, and finds the author of each change. */
 import { stripVTControlCharacters } from 'node:util'
 import { deepEqual } from '../../lib/api/meta/json.ts'
-import { decodeMessage, isEnvelope, openEnvelope } from '../../lib/api/meta/protobuf.ts'
+import { decodeApiMessage, isEnvelope, openEnvelope } from '../../lib/api/meta/protobuf.ts'
 import { definitionByGvk } from '../../lib/api/meta/schema.ts'
 import { keyOf } from '../../lib/client/index.ts'
-import { isBookkeeping, type SentWrite, type Write } from '../../cluster/library/clients/fault-proxy.ts'
-import type { Change } from '../../cluster/library/clients/state-observer.ts'
+import {
+  isBookkeeping,
+  type SentWrite,
+  type ObservedWrite,
+} from '../../cluster/library/clients/fault-proxy.ts'
+import type { ObservedChange } from '../../cluster/library/clients/state-observer.ts'
 import type { ClientRequest } from '../../cluster/library/clients/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { TraceEvent, WriteRequest } from '../../lib/trace/events.ts'
@@ -15,8 +19,8 @@ import { isWrite, requestText } from './report-text.ts'
 import type { TraceEntry } from './types.ts'
 
 /** The whole objects stay out of a `TraceEntry`, which users print, because they may be Secrets. */
-export const entryChanges = new WeakMap<TraceEntry, Change>()
-export const requestWrites = new WeakMap<ClientRequest, Write & SentWrite>()
+export const entryChanges = new WeakMap<TraceEntry, ObservedChange>()
+export const requestWrites = new WeakMap<ClientRequest, ObservedWrite & SentWrite>()
 
 /** Marks each start in the controller's output. */
 export const startLine = '[starting the controller]'
@@ -26,10 +30,10 @@ const lineLengthMax = 1_000
 const readsMax = 3
 
 /** A fault that has a trace entry of its own produces no event here. */
-export function eventsOf(entries: readonly TraceEntry[]): readonly TraceEvent[] {
+export function traceEventsOf(entries: readonly TraceEntry[]): readonly TraceEvent[] {
   const kinds = [...new Set(entries.map((entry) => entryChanges.get(entry)?.object.kind).filter(isDefined))]
   /** The writes whose change has not been seen yet. */
-  const pending = new Map<Write & SentWrite, WriteRequest>()
+  const pending = new Map<ObservedWrite & SentWrite, WriteRequest>()
   let reads: WriteRequest['reads'] = []
   return entries
     .map((entry): TraceEvent | undefined => {
@@ -84,8 +88,8 @@ export function eventsOf(entries: readonly TraceEntry[]): readonly TraceEvent[] 
 }
 
 function isCauseOf(
-  { type, object: { kind, metadata }, previous, revision }: Change,
-  write: Write & SentWrite,
+  { type, object: { kind, metadata }, previous, revision }: ObservedChange,
+  write: ObservedWrite & SentWrite,
 ): boolean {
   if (write.resourceVersion === `${revision}` && write.uid === metadata.uid) return true
   const wasTerminating = previous?.metadata.deletionTimestamp !== undefined
@@ -107,7 +111,7 @@ function isCauseOf(
 }
 
 /** Other clients do not pass the proxy, so only an object's managed fields can name them. */
-function managerOf({ object, previous }: Change): string {
+function managerOf({ object, previous }: ObservedChange): string {
   const changed = object.metadata.managedFields?.filter(
     (entry) => !previous?.metadata.managedFields?.some((old) => deepEqual(old, entry)),
   )
@@ -141,7 +145,7 @@ function decodeBody(bytes: Buffer): unknown {
     const { apiVersion, kind, raw } = openEnvelope(bytes)
     const [version = '', group = ''] = apiVersion.split('/').reverse()
     const definition = definitionByGvk({ group, version, kind })
-    return definition && decodeMessage(raw, definition)
+    return definition && decodeApiMessage(raw, definition)
   } catch {
     return undefined
   }

@@ -4,11 +4,11 @@ import { InvariantViolation } from '../../cluster/library/clients/state-observer
 import type { ArmedFault } from '../../cluster/library/clients/types.ts'
 import type { Cluster } from '../../cluster/library/types.ts'
 import type { Config } from './config.ts'
-import { Monitor, type MonitorParts, type StepRecord } from './monitor.ts'
+import { Monitor, type MonitorParts, type MonitoredStep } from './monitor.ts'
 import { deletionsOf, type Perturbation, type StepActivity } from './perturbation.ts'
 import { missingThings } from './project/missing-things.ts'
-import type { Step } from './scenario.ts'
-import type { Snapshot } from './snapshot.ts'
+import type { PreparedStep } from './scenario.ts'
+import type { StateSnapshot } from './snapshot.ts'
 import type { Problem, TraceEntry } from './types.ts'
 import type { UnfinishedRun } from './unfinished-run.ts'
 
@@ -27,7 +27,7 @@ export interface TrialPlan {
   readonly seed: number
   readonly perturbations?: readonly Perturbation[]
   /** The expected outcome of a step. Steps without one run until they are idle. */
-  readonly oracle?: (step: number) => Oracle | undefined
+  readonly oracle?: (step: number) => TrialOracle | undefined
   /** How long a wrong state must persist. Default: `Config.recoveryMs`. */
   readonly recoveryMs?: number
   readonly lastStep?: number
@@ -37,12 +37,12 @@ export interface TrialPlan {
   /** For a step without an oracle: how long its present state must last. Undefined means until it is idle. */
   readonly waitMs?: (step: number, monitor: Monitor) => number | undefined
   /** For a step without an oracle: what to report of its state if the run is cut short. */
-  readonly races?: (step: number, snapshot: Snapshot) => readonly Problem[]
+  readonly races?: (step: number, snapshot: StateSnapshot) => readonly Problem[]
   /** Called after each step. The run ends if it returns true. */
   readonly endsAfter?: (step: number, outcome: StepOutcome, trace: readonly TraceEntry[]) => boolean
 }
 
-export interface StepOutcome extends StepRecord, StepActivity {
+export interface StepOutcome extends MonitoredStep, StepActivity {
   /** How long the final state had lasted when the step ended. */
   readonly stableMs: number
   readonly watched: ReadonlySet<string>
@@ -50,8 +50,8 @@ export interface StepOutcome extends StepRecord, StepActivity {
   readonly unplaced: readonly string[]
 }
 
-export interface Oracle {
-  compare(snapshot: Snapshot): readonly Problem[]
+export interface TrialOracle {
+  compare(snapshot: StateSnapshot): readonly Problem[]
   /** Removes the problems that were already reported and that a run can go on after. */
   withoutKnown(problems: readonly Problem[]): readonly Problem[]
   readonly watched: ReadonlySet<string>
@@ -67,7 +67,7 @@ export interface TrialResult {
   readonly trace: readonly TraceEntry[]
 }
 
-export class Trial {
+export class ControllerTrial {
   readonly #config: Config
   readonly #plan: TrialPlan
   readonly #parts: MonitorParts
@@ -82,7 +82,7 @@ export class Trial {
   /** What the running step is waiting for. */
   #unmet: string | undefined
   #problems: readonly Problem[] = []
-  #doubt: string | undefined
+  #inconclusiveReason: string | undefined
   /** Set while the controller has not replaced a watch that expired. */
   #relistDelayMs = 0
 
@@ -103,7 +103,7 @@ export class Trial {
     const index = this.#stepIndex
     const isAtRest = monitor.stalledMs >= this.#config.settleMs && this.#holds.length === 0
     const oracle = this.#plan.oracle?.(index)
-    const problemsOf = (snapshot: Snapshot) =>
+    const problemsOf = (snapshot: StateSnapshot) =>
       oracle ? oracle.withoutKnown(oracle.compare(snapshot)) : (this.#plan.races?.(index, snapshot) ?? [])
     return {
       step: this.#config.steps[index]?.name ?? '',
@@ -115,7 +115,7 @@ export class Trial {
   }
 
   get #isOver(): boolean {
-    return this.#problems.length > 0 || this.#doubt !== undefined || this.#ended.signal.aborted
+    return this.#problems.length > 0 || this.#inconclusiveReason !== undefined || this.#ended.signal.aborted
   }
 
   get #isQuiet(): boolean {
@@ -135,7 +135,7 @@ export class Trial {
     return [...this.#armed].filter(([, { hasFired }]) => hasFired).map(([perturbation]) => perturbation)
   }
 
-  async run(cluster: Cluster, onStarted: (startup: StepRecord) => Promise<void>): Promise<TrialResult> {
+  async run(cluster: Cluster, onStarted: (startup: MonitoredStep) => Promise<void>): Promise<TrialResult> {
     const monitor = this.#monitor
     try {
       for (const [index, step] of this.#config.steps.entries()) {
@@ -161,12 +161,12 @@ export class Trial {
       steps: this.#steps,
       injected: this.#injected,
       problems: this.#problems,
-      doubt: this.#doubt,
+      doubt: this.#inconclusiveReason,
       trace: this.trace,
     }
   }
 
-  async #runStep(cluster: Cluster, step: Step, index: number): Promise<void> {
+  async #runStep(cluster: Cluster, step: PreparedStep, index: number): Promise<void> {
     const { proxy, controller, observer } = this.#parts
     const own = (this.#plan.perturbations ?? []).filter((one) => one.step === index)
     const isAfterSkip = this.#holds.length > 0
@@ -202,7 +202,7 @@ export class Trial {
   }
 
   /** Runs alongside the waits, because a script may itself wait for the controller. */
-  async #act(cluster: Cluster, step: Step, isAfterSkip: boolean): Promise<void> {
+  async #act(cluster: Cluster, step: PreparedStep, isAfterSkip: boolean): Promise<void> {
     this.#isActing = true
     try {
       const { isServing, observer } = this.#parts
@@ -310,11 +310,11 @@ export class Trial {
   }
 
   /** A step ends soon after it reaches the expected state. Only a wrong state is given the full time. */
-  async #awaitExpected(index: number, oracle: Oracle, share: number): Promise<void> {
+  async #awaitExpected(index: number, oracle: TrialOracle, share: number): Promise<void> {
     const monitor = this.#monitor
     const { proxy } = this.#parts
     const { recoveryMs = this.#config.recoveryMs } = this.#plan
-    let compared: { readonly snapshot: Snapshot; readonly problems: readonly Problem[] } | undefined
+    let compared: { readonly snapshot: StateSnapshot; readonly problems: readonly Problem[] } | undefined
     const wrongObjects = (): readonly Problem[] =>
       oracle.withoutKnown(oracle.compare(monitor.snapshot())).filter(({ type }) => type !== 'different')
     await this.#until(() => {
@@ -433,7 +433,8 @@ export class Trial {
       if (this.#steps.length === 0 && this.#injected.length === 0) throw this.#startupError(message)
       this.#problems = [{ type: 'step failed', subject: name, details: [message] }]
     }
-    if (!this.#isOver) this.#doubt = `${name} did not ${this.#isActing ? 'finish' : 'settle'} ${within}`
+    if (!this.#isOver)
+      this.#inconclusiveReason = `${name} did not ${this.#isActing ? 'finish' : 'settle'} ${within}`
   }
 
   #startupError(message: string): Error {

@@ -1,7 +1,15 @@
 /** Describes what a run had shown when the time limit or a signal ended the test. */
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Perturbation } from './perturbation.ts'
-import { isFault, isWrite, outputOf, plural, problemTitle, requestText, tally } from './report-text.ts'
+import {
+  isFault,
+  isWrite,
+  outputOf,
+  plural,
+  problemTitle,
+  requestText,
+  describeCounts,
+} from './report-text.ts'
 import type { Problem, TraceEntry } from './types.ts'
 
 export interface UnfinishedRun {
@@ -42,7 +50,9 @@ export function describeUnfinished({
       const diff = problem.type === 'different' ? ` (${problem.details.slice(0, 2).join(', ')})` : ''
       return `${problemTitle(problem)}${diff}`
     }),
-    ...(refused.length > 0 ? [`refused since the last fault: ${tally(refused.slice(-linesMax))}`] : []),
+    ...(refused.length > 0
+      ? [`refused since the last fault: ${describeCounts(refused.slice(-linesMax))}`]
+      : []),
     ...(exits.length > 0 ? [`the controller exited ${plural(exits.length, 'time')} by itself`] : []),
   ]
   if (lines.length === 0) return undefined

@@ -1,8 +1,8 @@
 import t from 'tap'
 import type { ApiObject } from '../../lib/client/index.ts'
 import type { Exemption } from './exemptions.ts'
-import { Normalizer, type Snapshot } from './snapshot.ts'
-import { type Evidence, racesOf, variationsOf, verdictOf } from './verdict.ts'
+import { Normalizer, type StateSnapshot } from './snapshot.ts'
+import { type VerdictEvidence, racesOf, referenceVariationsOf, trialVerdictOf } from './verdict.ts'
 
 const object = (kind: string, name: string, fields = {}, metadata = {}): ApiObject => ({
   apiVersion: kind === 'Thing' ? 'example.com/v1' : 'v1',
@@ -28,10 +28,13 @@ const annotated = (hash: string | undefined, { owner = 'a', template = '1' } = {
   )
 const pod = object('Pod', 'a')
 const claim = object('PersistentVolumeClaim', 'a')
-const problemsOf = (reference: Snapshot, actual: Snapshot) =>
-  verdictOf({ references: [reference] }, actual).problems
+const problemsOf = (reference: StateSnapshot, actual: StateSnapshot) =>
+  trialVerdictOf({ references: [reference] }, actual).problems
 
-const planted: Record<Exemption, Evidence & { harmless: Snapshot; bugs: Record<string, Snapshot> }> = {
+const planted: Record<
+  Exemption,
+  VerdictEvidence & { harmless: StateSnapshot; bugs: Record<string, StateSnapshot> }
+> = {
   varyingCount: {
     references: [things(1), things(2, 3)],
     harmless: things(4, 5),
@@ -115,14 +118,14 @@ const planted: Record<Exemption, Evidence & { harmless: Snapshot; bugs: Record<s
 
 for (const [name, { harmless, bugs, ...evidence }] of Object.entries(planted))
   t.test(`the exemption ${name} excuses a harmless difference and hides no bug`, async (t) => {
-    const { problems, exempted } = verdictOf(evidence, harmless)
+    const { problems, exempted } = trialVerdictOf(evidence, harmless)
     t.same(problems, [])
     t.ok(exempted.some(({ exemption }) => exemption === name))
     for (const [bug, actual] of Object.entries(bugs))
-      t.equal(verdictOf(evidence, actual).problems.length, 1, bug)
+      t.equal(trialVerdictOf(evidence, actual).problems.length, 1, bug)
     if (Object.keys(evidence).length > 1)
       t.notSame(
-        verdictOf({ references: evidence.references }, harmless).problems,
+        trialVerdictOf({ references: evidence.references }, harmless).problems,
         [],
         'it needs its circumstance',
       )
@@ -144,8 +147,8 @@ t.test('a phase that differs between identical runs is a race, and excuses no th
       details: ['- status.phase: "Running"', '+ status.phase: "Pending"'],
     },
   ])
-  t.same(variationsOf([running, pending]).fields, ['Thing a status.id', 'Thing a status.phase'])
-  t.equal(verdictOf({ references: [running, pending] }, phase('Failed', { id: 3 })).problems.length, 1)
+  t.same(referenceVariationsOf([running, pending]).fields, ['Thing a status.id', 'Thing a status.phase'])
+  t.equal(trialVerdictOf({ references: [running, pending] }, phase('Failed', { id: 3 })).problems.length, 1)
 })
 
 t.test('a spec that differs between identical runs is a race, unless chance explains it', async (t) => {
@@ -187,10 +190,10 @@ t.test('objects with generated or random names are counted', async (t) => {
     const named = (...ids: number[]) =>
       state(...ids.map((id) => object('Thing', `a-0000${id}`, {}, { generateName })))
     const evidence = { references: [named(1), named(2)] }
-    t.same(verdictOf(evidence, named(3)).problems, [])
-    t.match(verdictOf(evidence, named(3, 4)).problems, [{ type: 'duplicated' }])
-    t.match(verdictOf(evidence, named()).problems, [{ type: 'missing' }])
-    t.equal(variationsOf([named(1), named(2, 3)]).counts.length, 1)
+    t.same(trialVerdictOf(evidence, named(3)).problems, [])
+    t.match(trialVerdictOf(evidence, named(3, 4)).problems, [{ type: 'duplicated' }])
+    t.match(trialVerdictOf(evidence, named()).problems, [{ type: 'missing' }])
+    t.equal(referenceVariationsOf([named(1), named(2, 3)]).counts.length, 1)
   }
 })
 

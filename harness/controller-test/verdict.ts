@@ -3,39 +3,39 @@
  */
 import { trusted } from '../../lib/api/meta/json.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import { partsOf } from '../../lib/trace/objects.ts'
+import { splitObjectName } from '../../lib/trace/objects.ts'
 import { isSecret } from '../report/object-events.ts'
 import {
   allEqual,
-  type Difference,
-  differencesOf,
+  type StateDifference,
+  stateDifferencesOf,
   differingPaths,
-  type Group,
-  pathsOf,
-  subjectsOf,
-  textAt,
+  type ObjectGroup,
+  groupFieldPaths,
+  comparedGroupsOf,
+  groupTextAt,
 } from './differences.ts'
-import { type Circumstances, type Exemption, exemptions } from './exemptions.ts'
+import { type ExemptionContext, type Exemption, exemptions } from './exemptions.ts'
 import { isRace } from './races.ts'
-import type { Snapshot } from './snapshot.ts'
+import type { StateSnapshot } from './snapshot.ts'
 import type { Problem } from './types.ts'
 
-export interface Evidence extends Omit<Circumstances, 'withoutMissedStep'> {
+export interface VerdictEvidence extends Omit<ExemptionContext, 'withoutMissedStep'> {
   /** The states of fault-free runs. */
-  readonly references: readonly Snapshot[]
+  readonly references: readonly StateSnapshot[]
   /** If the controller missed the step before: the states of fault-free runs that omit it. */
-  readonly alternatives?: readonly Snapshot[]
+  readonly alternatives?: readonly StateSnapshot[]
 }
 
-export interface Verdict {
+export interface TrialVerdict {
   /** At most one for each object. Differences in fields come last. */
   readonly problems: readonly Problem[]
   readonly exempted: readonly Judged[]
 }
 
-type Judged = Difference & { readonly exemption: Exemption | undefined }
+type Judged = StateDifference & { readonly exemption: Exemption | undefined }
 
-export function verdictOf(evidence: Evidence, actual: Snapshot): Verdict {
+export function trialVerdictOf(evidence: VerdictEvidence, actual: StateSnapshot): TrialVerdict {
   const judged = judge(evidence, actual)
   const remaining = judged.filter(({ exemption }) => !exemption)
   const problems = remaining
@@ -51,7 +51,7 @@ export function verdictOf(evidence: Evidence, actual: Snapshot): Verdict {
 }
 
 /** Identical runs must not settle with different specs, or with a custom resource in different phases. */
-export function racesOf(evidence: Evidence, actual: Snapshot): readonly Problem[] {
+export function racesOf(evidence: VerdictEvidence, actual: StateSnapshot): readonly Problem[] {
   // How far a controller gets that cannot reach its pods depends on when its connections time out.
   if (evidence.lacksStub) return []
   return judge(evidence, actual)
@@ -60,10 +60,10 @@ export function racesOf(evidence: Evidence, actual: Snapshot): readonly Problem[
 }
 
 /** What the references disagree on: the sizes of groups, and fields. */
-export function variationsOf(
-  references: readonly Snapshot[],
+export function referenceVariationsOf(
+  references: readonly StateSnapshot[],
 ): Record<'counts' | 'fields', readonly string[]> {
-  const subjects = subjectsOf(references)
+  const subjects = comparedGroupsOf(references)
   return {
     counts: subjects
       .filter(({ expected }) => !allEqual(expected.map(({ length }) => length)))
@@ -72,21 +72,24 @@ export function variationsOf(
   }
 }
 
-function judge({ references, alternatives = [], ...given }: Evidence, actual: Snapshot): readonly Judged[] {
+function judge(
+  { references, alternatives = [], ...given }: VerdictEvidence,
+  actual: StateSnapshot,
+): readonly Judged[] {
   const withoutMissedStep =
     alternatives.length === 0
       ? undefined
       : judge({ ...given, references: alternatives }, actual).filter(({ exemption }) => !exemption)
   const names = trusted<readonly Exemption[]>(Object.keys(exemptions))
-  return differencesOf(references, actual).map((difference) => ({
+  return stateDifferencesOf(references, actual).map((difference) => ({
     ...difference,
     exemption: names.find((name) => exemptions[name](difference, { ...given, withoutMissedStep })),
   }))
 }
 
 function problemOf(
-  { aspect, id: subject, expected, found }: Difference,
-  all: readonly Difference[],
+  { aspect, id: subject, expected, found }: StateDifference,
+  all: readonly StateDifference[],
 ): Problem {
   if (aspect === 'deletion')
     return { type: 'wrongly deleted', subject, details: [`the controller deleted it${aftermathOf(found)}`] }
@@ -102,27 +105,34 @@ function problemOf(
   return { type: found.length < min ? 'missing' : 'duplicated', subject, details: counts }
 }
 
-function aftermathOf([object]: Group): string {
+function aftermathOf([object]: ObjectGroup): string {
   if (object === undefined) return ''
   return object.fields['metadata.deletionTimestamp']
     ? '; it is terminating, and will be gone once its finalizers are removed'
     : ', and what exists now is a replacement'
 }
 
-function diffOf({ aspect, expected: [expected = []], found, path, original }: Difference): readonly string[] {
+function diffOf({
+  aspect,
+  expected: [expected = []],
+  found,
+  path,
+  original,
+}: StateDifference): readonly string[] {
   if (aspect === 'survival') return [`- ${path}: that of a replacement`, `+ ${path}: unchanged`]
   const wanted = aspect === 'copy' ? [`- ${path}: the same as ${original}`] : line('-', expected, path)
   return [...wanted, ...line('+', found, path)]
 }
 
-function listing(sign: string, group: Group = []): readonly string[] {
-  const paths = pathsOf([group]).filter((path) => !/^metadata\.(?!finalizers|deletion)/.test(path))
+function listing(sign: string, group: ObjectGroup = []): readonly string[] {
+  const paths = groupFieldPaths([group]).filter((path) => !/^metadata\.(?!finalizers|deletion)/.test(path))
   return paths.flatMap((path) => line(sign, group, path))
 }
 
-function line(sign: string, group: Group, path: string): readonly string[] {
-  const text = textAt(group, path)
+function line(sign: string, group: ObjectGroup, path: string): readonly string[] {
+  const text = groupTextAt(group, path)
   // The data of a Secret is already hashed.
-  const isHidden = !path.startsWith('data.') && group.some(({ id }) => isSecret(partsOf(id).kind, path))
+  const isHidden =
+    !path.startsWith('data.') && group.some(({ id }) => isSecret(splitObjectName(id).kind, path))
   return text === '' ? [] : [`${sign} ${path}: ${isHidden ? '(hidden)' : text}`]
 }

@@ -12,7 +12,7 @@ import {
   testController,
 } from '../../cli/exports/index.ts'
 import { boats, common, create, onBoats, putMap, sample, setStatus } from './boats.fixture.ts'
-import { configOf } from './config.ts'
+import { testConfigOf } from './config.ts'
 import { boatDefinition } from './project/project.fixture.ts'
 import { search } from './search.ts'
 
@@ -317,7 +317,7 @@ t.test(
   async (t) => {
     const withTime = async (timeMs: number) => {
       let nowMs = 0
-      const config = await configOf({
+      const config = await testConfigOf({
         ...common,
         controller: onBoats((_, context) => putMap(context, 'ida', {})),
         scenario: [create],

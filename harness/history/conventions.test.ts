@@ -9,7 +9,7 @@ import { checkAgainstModel } from '../checkers/check-model.ts'
 import { type Generated, generateHistory, subjects } from '../checkers/generated-history.fixture.ts'
 import { models } from '../checkers/models/catalog.ts'
 import { parseHistory, readHistoryFile } from './history-file.ts'
-import type { KeySource } from './jepsen-keys.ts'
+import type { JepsenKeySource } from './jepsen-keys.ts'
 
 /** The ways in which a program may write the same operation. A mixture chooses anew for each operation. */
 const choices = {
@@ -81,7 +81,7 @@ const layouts: Readonly<Record<string, (events: readonly Event[]) => string>> = 
       .join('\n2026-08-07 18:13:18,183{GMT}\tWARN\t[main] jepsen.core: Something else\n'),
 }
 
-function resultOf(text: string, keys?: KeySource): string {
+function resultOf(text: string, keys?: JepsenKeySource): string {
   try {
     const { operations, ambiguity } = parseHistory(Buffer.from(text), { keys })
     return ambiguity ? 'refused' : checkAgainstModel(operations, models.register()).result

@@ -1,26 +1,26 @@
 /** Formats parts of a history for verdicts, replays and reports. */
 import { unreachable } from '../../lib/platform/assert.ts'
-import type { Call } from '../../lib/trace/trace.ts'
+import type { TracedCall } from '../../lib/trace/trace.ts'
 import {
-  type Change,
-  type Entry,
-  type Guard,
-  type Keys,
+  type KeyChange,
+  type KeyEntry,
+  type TransactionGuard,
+  type KeySelector,
   mayWrite,
-  type Operation,
-  type Outcome,
-  type Request,
-  type Step,
+  type HistoryOperation,
+  type HistoryOutcome,
+  type HistoryRequest,
+  type TransactionStep,
 } from './history.ts'
 
 const entriesShownMax = 8
 
 /** `#41 client2@m1 get r/3 → [r/3=v17@52] at revision 60` */
-export function describeOperation(operation: Operation): string {
+export function describeOperation(operation: HistoryOperation): string {
   return `#${operation.id} ${operation.client} ${describeExchange(operation)}`
 }
 
-export function callOf(operation: Operation): Call {
+export function storeCallOf(operation: HistoryOperation): TracedCall {
   const { client, callMs, returnMs, outcome, request } = operation
   const isPending = outcome.type === 'unknown' && returnMs === callMs
   return {
@@ -33,11 +33,11 @@ export function callOf(operation: Operation): Call {
   }
 }
 
-export function describeExchange({ request, outcome }: Operation): string {
+export function describeExchange({ request, outcome }: HistoryOperation): string {
   return `${describeRequest(request)} → ${describeOutcome(outcome)}`
 }
 
-export function describeEntries(entries: readonly Entry[]): string {
+export function describeEntries(entries: readonly KeyEntry[]): string {
   const listed = entries
     .slice(0, entriesShownMax)
     .map(({ key, value, modRevision }) => `${key}=${value}${modRevision > 0 ? `@${modRevision}` : ''}`)
@@ -46,24 +46,24 @@ export function describeEntries(entries: readonly Entry[]): string {
 }
 
 /** With all its fields. */
-export function describeEntry(entry: Entry | undefined): string {
+export function describeEntry(entry: KeyEntry | undefined): string {
   if (!entry) return 'nothing'
   const { key, value, modRevision, createRevision, version, lease } = entry
   return `${key}=${value}@${modRevision} (version ${version}, created at ${createRevision}${lease ? `, lease ${lease}` : ''})`
 }
 
-export function describeChanges(changes: readonly Change[]): string {
+export function describeKeyChanges(changes: readonly KeyChange[]): string {
   return (
     changes.map(({ key, entry }) => (entry ? `put ${describeEntry(entry)}` : `delete ${key}`)).join(', ') ||
     'nothing'
   )
 }
 
-export function describeKeys({ key, isPrefix }: Keys): string {
+export function describeKeys({ key, isPrefix }: KeySelector): string {
   return isPrefix ? `${key}*` : key
 }
 
-function describeRequest(request: Request): string {
+function describeRequest(request: HistoryRequest): string {
   switch (request.type) {
     case 'txn': {
       const { guards, success, failure } = request
@@ -83,21 +83,21 @@ function describeRequest(request: Request): string {
   }
 }
 
-function describeGuard(guard: Guard): string {
+function describeGuard(guard: TransactionGuard): string {
   return 'value' in guard ? `${guard.key}=${guard.value}` : `${guard.key}@${guard.modRevision}`
 }
 
-function describeSteps(steps: readonly Step[]): string {
+function describeSteps(steps: readonly TransactionStep[]): string {
   return steps.map(describeStep).join(', ') || 'nothing'
 }
 
-function describeStep(step: Step): string {
+function describeStep(step: TransactionStep): string {
   if (step.type === 'put')
     return `put ${step.key}=${step.value}${step.lease ? ` with lease ${step.lease}` : ''}`
   return `${step.type} ${describeKeys(step)}${step.type === 'get' && step.limit ? ` limit ${step.limit}` : ''}`
 }
 
-function describeOutcome(outcome: Outcome): string {
+function describeOutcome(outcome: HistoryOutcome): string {
   if (outcome.type !== 'ok') return `${outcome.type} (${outcome.code})`
   const { succeeded, results, revision, lease } = outcome
   const words = [

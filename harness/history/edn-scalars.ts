@@ -6,7 +6,7 @@
  * A number if that loses nothing. Otherwise an integer is a bigint, and a decimal or a ratio is text.
  * Undefined if `word` is not a number.
  */
-export function numberOf(word: string): number | bigint | string | undefined {
+export function parseEdnNumber(word: string): number | bigint | string | undefined {
   const isExact = word.endsWith('M')
   const digits = isExact || word.endsWith('N') ? word.slice(0, -1) : word
   const number = Number(digits)

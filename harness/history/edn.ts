@@ -7,7 +7,7 @@
  * Keywords, symbols and characters become strings, and lists become arrays. A map becomes an object if all
  * its keys are strings. Tags are dropped, so a record such as `#jepsen.history.Op{…}` is a map.
  */
-import { numberOf, untagged } from './edn-scalars.ts'
+import { parseEdnNumber, untagged } from './edn-scalars.ts'
 
 export type Syntax = 'edn' | 'json'
 
@@ -164,7 +164,7 @@ export class EdnReader {
   }
 
   #number(word: string): unknown {
-    const number = numberOf(word)
+    const number = parseEdnNumber(word)
     if (number === undefined) throw this.#error(`${word.slice(0, 40)} is not a number`)
     return number
   }

@@ -5,9 +5,9 @@ import { gunzipAtMost, isGzip, readAtMost } from '../../lib/platform/node/bounde
 import { describeHeapShortage, hasHeapRoom } from '../../lib/platform/node/heap-room.ts'
 import { warn } from '../../lib/platform/node/warnings.ts'
 import { EdnReader } from './edn.ts'
-import { eventTypes, type Fields, JepsenEvents, type PairedEvents } from './jepsen-events.ts'
-import type { KeySource } from './jepsen-keys.ts'
-import { eventsOfLog, layoutOf } from './jepsen-log.ts'
+import { eventTypes, type JepsenFields, JepsenEvents, type PairedEvents } from './jepsen-events.ts'
+import type { JepsenKeySource } from './jepsen-keys.ts'
+import { eventsOfLog, logLayoutOf } from './jepsen-log.ts'
 import {
   invalidOperation,
   isAbsent,
@@ -26,9 +26,9 @@ export interface HistoryFile extends PairedEvents {
 
 export interface ReadOptions {
   /** By default the file must show where its keys are. */
-  readonly keys?: KeySource | undefined
+  readonly keys?: JepsenKeySource | undefined
   /** Sees each record before it can be refused. */
-  readonly onRecord?: (record: Fields) => void
+  readonly onRecord?: (record: JepsenFields) => void
 }
 
 /** The file may be valid, but this process cannot hold its operations. */
@@ -107,7 +107,7 @@ function decode(bytes: Uint8Array): string {
   } catch {
     const text = new TextDecoder(encoding).decode(bytes)
     // The other messages of a log may have any encoding. `eventsOfLog` checks the values.
-    if (layoutOf(text)) return text
+    if (logLayoutOf(text)) return text
     const [valid = ''] = text.split('\uFFFD', 1)
     const advice = valid.includes('\n')
       ? ''
@@ -119,7 +119,7 @@ function decode(bytes: Uint8Array): string {
 }
 
 function parseText(text: string, { keys, onRecord }: ReadOptions): HistoryFile {
-  const layout = layoutOf(text)
+  const layout = logLayoutOf(text)
   const syntax = /^[\s[]*\{\s*"/.test(text) ? 'json' : 'edn'
   const operations: ModelOperation<unknown, unknown>[] = []
   const unusedFields = new Map<string, UnusedField>()

@@ -7,7 +7,7 @@
  */
 
 /** A stored key with its value and metadata. */
-export interface Entry {
+export interface KeyEntry {
   readonly key: string
   readonly value: string
   readonly createRevision: number
@@ -17,17 +17,17 @@ export interface Entry {
 }
 
 /** A condition of a transaction. An absent key has `modRevision` 0 and equals no value. */
-export type Guard =
+export type TransactionGuard =
   | { readonly key: string; readonly modRevision: number }
   | { readonly key: string; readonly value: string }
 
 /** One key, or with `isPrefix` all keys that start with it. */
-export interface Keys {
+export interface KeySelector {
   readonly key: string
   readonly isPrefix?: boolean
 }
 
-export type Get = { readonly type: 'get'; readonly limit?: number } & Keys
+export type Get = { readonly type: 'get'; readonly limit?: number } & KeySelector
 
 export interface Put {
   readonly type: 'put'
@@ -39,19 +39,19 @@ export interface Put {
 }
 
 /** With `lease`, the delete stands for an expiry: only keys that are attached to the lease are deleted. */
-type Delete = { readonly type: 'delete'; readonly lease?: string } & Keys
+type Delete = { readonly type: 'delete'; readonly lease?: string } & KeySelector
 
-export type Step = Get | Put | Delete
+export type TransactionStep = Get | Put | Delete
 
 /** Every linearizable read and write is a transaction; most have one step and no guard. */
 export interface Transaction {
   readonly type: 'txn'
-  readonly guards: readonly Guard[]
-  readonly success: readonly Step[]
-  readonly failure: readonly Step[]
+  readonly guards: readonly TransactionGuard[]
+  readonly success: readonly TransactionStep[]
+  readonly failure: readonly TransactionStep[]
 }
 
-export type Request =
+export type HistoryRequest =
   | Transaction
   /** A serializable read from one member, at `revision` or at its current one. */
   | { readonly type: 'local-read'; readonly get: Get; readonly revision?: number }
@@ -66,29 +66,29 @@ export interface OkOutcome {
   /** Whether all guards held. */
   readonly succeeded: boolean
   /** For each step of the branch that ran, the entries that it read, replaced or deleted. */
-  readonly results: readonly (readonly Entry[])[]
+  readonly results: readonly (readonly KeyEntry[])[]
   /** For a single `get`: the key count before the limit, and whether the limit truncated the result. */
   readonly page?: { readonly count: number; readonly more: boolean }
   /** The lease that was granted. */
   readonly lease?: string
 }
 
-export type Outcome =
+export type HistoryOutcome =
   | OkOutcome
   /** The request had no effect, and never will. */
   | { readonly type: 'failed'; readonly code: string }
   /** The request may take effect at any time after its call, or never. */
   | { readonly type: 'unknown'; readonly code: string }
 
-export interface Operation {
+export interface HistoryOperation {
   /** Its index in `History.operations`, which are in the order of their calls. */
   readonly id: number
   /** `c3`, or `c3@m2` for a client that is pinned to one member. */
   readonly client: string
   readonly callMs: number
   readonly returnMs: number
-  readonly request: Request
-  readonly outcome: Outcome
+  readonly request: HistoryRequest
+  readonly outcome: HistoryOutcome
   /** A write's likely position among the others. A search tries the hinted order first, and verifies it. */
   readonly hint?: number
 }
@@ -96,23 +96,23 @@ export interface Operation {
 /**
  * What happened to one key at one revision. `entry` is absent after a delete, `previous` before a creation.
  */
-export interface Change {
+export interface KeyChange {
   readonly revision: number
   readonly key: string
-  readonly entry?: Entry | undefined
-  readonly previous?: Entry | undefined
+  readonly entry?: KeyEntry | undefined
+  readonly previous?: KeyEntry | undefined
 }
 
 export interface Delivery {
   readonly atMs: number
   /** The watch claims to have delivered everything up to and including this revision. */
   readonly revision: number
-  readonly changes: readonly Change[]
+  readonly changes: readonly KeyChange[]
 }
 
 export interface WatchRecord {
   readonly client: string
-  readonly keys: Keys
+  readonly keys: KeySelector
   readonly startRevision: number
   readonly deliveries: readonly Delivery[]
   /** The error that ended the watch. */
@@ -120,7 +120,7 @@ export interface WatchRecord {
 }
 
 export interface History {
-  readonly operations: readonly Operation[]
+  readonly operations: readonly HistoryOperation[]
   readonly watches: readonly WatchRecord[]
   /** A revision at which nothing of this history had been written. */
   readonly startRevision: number
@@ -135,30 +135,30 @@ export const readModes = ['linearizable', 'serializable'] as const
 export type ReadMode = (typeof readModes)[number]
 
 /** A transaction without guards. */
-export function steps(...success: readonly Step[]): Transaction {
+export function steps(...success: readonly TransactionStep[]): Transaction {
   return { type: 'txn', guards: [], success, failure: [] }
 }
 
 /** The steps that run when the guards hold, or do not. */
-export function branchOf(request: Transaction, succeeded: boolean): readonly Step[] {
+export function branchOf(request: Transaction, succeeded: boolean): readonly TransactionStep[] {
   return succeeded ? request.success : request.failure
 }
 
-export function covers(keys: Keys, key: string): boolean {
+export function selectsKey(keys: KeySelector, key: string): boolean {
   return keys.isPrefix ? key.startsWith(keys.key) : key === keys.key
 }
 
 /** Whether a request can change the store. */
-export function mayWrite(request: Request): boolean {
+export function mayWrite(request: HistoryRequest): boolean {
   if (request.type !== 'txn') return request.type !== 'local-read'
-  const isWrite = (step: Step): boolean => step.type !== 'get'
+  const isWrite = (step: TransactionStep): boolean => step.type !== 'get'
   return request.success.some(isWrite) || request.failure.some(isWrite)
 }
 
 /** A transaction that received a response. */
-export type OkOperation = Operation & { readonly request: Transaction; readonly outcome: OkOutcome }
+export type OkOperation = HistoryOperation & { readonly request: Transaction; readonly outcome: OkOutcome }
 
-export function isOk(operation: Operation): operation is OkOperation {
+export function isOk(operation: HistoryOperation): operation is OkOperation {
   return operation.request.type === 'txn' && operation.outcome.type === 'ok'
 }
 

@@ -6,7 +6,7 @@ import {
   isTransaction,
   type Keyed,
   type KeyFinding,
-  type KeySource,
+  type JepsenKeySource,
   unwrap,
 } from './jepsen-keys.ts'
 import { misspellingIn } from './misspelling.ts'
@@ -14,7 +14,7 @@ import { isAbsent, type ModelOperation, shortText } from './model-operation.ts'
 import { type NemesisEvent, spansOfNemesis } from './nemesis.ts'
 import { valueKey, valueText } from './values.ts'
 
-export type Fields = Readonly<Record<string, unknown>>
+export type JepsenFields = Readonly<Record<string, unknown>>
 type Operation = ModelOperation<unknown, unknown>
 
 export interface PairedEvents extends KeyFinding {
@@ -54,7 +54,7 @@ export class JepsenEvents {
   #latest: Invocation | undefined
 
   /** @returns whether the event is that of a client, and not that of a nemesis */
-  add(event: Fields, line: number): boolean {
+  add(event: JepsenFields, line: number): boolean {
     // Elle's examples have neither a function nor a process.
     const { process: who = '', type, value, f = isTransaction(value) && 'txn', key, time } = event
     const client = typeof who === 'number' ? `${who}` : textOf(who)
@@ -112,7 +112,7 @@ export class JepsenEvents {
   }
 
   /** Call it once, after the last event. */
-  finish(keys: KeySource | undefined): PairedEvents {
+  finish(keys: JepsenKeySource | undefined): PairedEvents {
     const { keySource, ambiguity }: KeyFinding = keys ? { keySource: keys } : findKeySource(this.#invocations)
     const operations = new Array<Operation>()
     const failed = new Array<Operation>()

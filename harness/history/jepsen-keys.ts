@@ -8,7 +8,7 @@ import { valueKey } from './values.ts'
 
 /** In the [key value] pairs of `jepsen.independent`, in the field `key`, or nowhere. */
 export const keySources = ['pairs', 'field', 'none'] as const
-export type KeySource = (typeof keySources)[number]
+export type JepsenKeySource = (typeof keySources)[number]
 
 export interface Keyed {
   readonly f: string
@@ -20,7 +20,7 @@ export interface Keyed {
 }
 
 export interface KeyFinding {
-  readonly keySource: KeySource
+  readonly keySource: JepsenKeySource
   /** Set if the file has more than one reading. It begins with the line. */
   readonly ambiguity?: string | undefined
 }

@@ -20,7 +20,7 @@ const runBoundary = /\bjepsen\.core\b.{0,20}?\b(Running test|Run complete)\b/
 export type LogLayout = keyof typeof layouts
 
 /** Undefined if the text is EDN or JSON, or has no event. */
-export function layoutOf(text: string): LogLayout | undefined {
+export function logLayoutOf(text: string): LogLayout | undefined {
   const head = text.trimStart().slice(0, 200)
   if (/^([{(;#]|\[\s*([{;#\]]|$))/.test(head)) return undefined
   if (/^.{0,40}\bINFO\b/.test(head) || layouts['jepsen.log'].event.test(text)) return 'jepsen.log'

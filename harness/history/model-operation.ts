@@ -1,7 +1,7 @@
 /** An operation on any kind of object, as a user records it and as the checker reads it. */
 import { showValue } from '../../lib/platform/encoding/show-value.ts'
 import { propertiesOf } from '../../lib/platform/narrowing.ts'
-import type { Call } from '../../lib/trace/trace.ts'
+import type { TracedCall } from '../../lib/trace/trace.ts'
 import { misspellingIn } from './misspelling.ts'
 
 /** Omit operations that definitely had no effect. */
@@ -38,7 +38,7 @@ export interface Timed extends Interval {
 }
 
 /** An operation that has been validated. */
-export interface Exchange<Input = unknown, Output = unknown> extends Timed {
+export interface ValidOperation<Input = unknown, Output = unknown> extends Timed {
   readonly input: Input
   readonly output: Output | undefined
   readonly index?: number | undefined
@@ -46,11 +46,11 @@ export interface Exchange<Input = unknown, Output = unknown> extends Timed {
 
 export const isPending = ({ returnMs }: Interval): boolean => returnMs === Infinity
 export const isCompleted = ({ returnMs }: Interval): boolean => returnMs < Infinity
-export const byCall = (a: Interval, b: Interval): number => compare(a.callMs, b.callMs)
-export const byReturn = (a: Interval, b: Interval): number => compare(a.returnMs, b.returnMs)
+export const byCall = (a: Interval, b: Interval): number => compareTimes(a.callMs, b.callMs)
+export const byReturn = (a: Interval, b: Interval): number => compareTimes(a.returnMs, b.returnMs)
 
 /** Unlike a subtraction, this function also orders infinite times. */
-export function compare(aMs: number, bMs: number): number {
+export function compareTimes(aMs: number, bMs: number): number {
   return aMs < bMs ? -1 : Number(aMs > bMs)
 }
 
@@ -99,7 +99,7 @@ export function invalidOperation(operation: unknown, id: number, problem: string
 }
 
 /** What messages and reports call an operation. */
-export function nameOf({ index }: Pick<Recorded, 'index'>, id: number): string {
+export function operationNameOf({ index }: Pick<Recorded, 'index'>, id: number): string {
   return typeof index === 'number' ? `index ${index}` : `#${id}`
 }
 
@@ -109,7 +109,7 @@ export function linesOf({ line, endLine = line }: Recorded): string | undefined 
   return endLine === line ? `line ${line}` : `lines ${line} and ${endLine}`
 }
 
-export function callOf({ client, key, input, output, callMs, returnMs, index }: Recorded): Call {
+export function modelCallOf({ client, key, input, output, callMs, returnMs, index }: Recorded): TracedCall {
   const request = `${key ?? ''} ${shortText(input)}`.trimStart()
   // A write has no output, whereas a read without one has found nothing.
   const response = output === undefined && !/\b(read|get)\b/.test(shortText(input)) ? 'ok' : shortText(output)
@@ -117,7 +117,7 @@ export function callOf({ client, key, input, output, callMs, returnMs, index }: 
     client: String(client ?? '') || 'client',
     callMs,
     returnMs: returnMs ?? undefined,
-    ...(typeof index === 'number' && { name: nameOf({ index }, index) }),
+    ...(typeof index === 'number' && { name: operationNameOf({ index }, index) }),
     ...(!isAbsent(key) && { key: String(key) }),
     outcome: isAbsent(returnMs) ? 'unknown' : 'ok',
     text: `${request} → ${isAbsent(returnMs) ? 'unknown' : response}`,

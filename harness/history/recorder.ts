@@ -7,11 +7,11 @@ import type { Clock } from '../../lib/platform/clock.ts'
 import { StoreError, type StoreErrorCode } from '../../store/client/index.ts'
 import {
   type Delivery,
-  type Keys,
+  type KeySelector,
   mayWrite,
-  type Operation,
-  type Outcome,
-  type Request,
+  type HistoryOperation,
+  type HistoryOutcome,
+  type HistoryRequest,
   type WatchRecord,
 } from './history.ts'
 import type { ModelOperation } from './model-operation.ts'
@@ -19,7 +19,7 @@ import type { StoreSession } from './store-session.ts'
 
 /** For every other error the store guarantees that nothing was written, and the checkers verify that. */
 export const uncertain: ReadonlySet<StoreErrorCode> = new Set(['unknown-outcome', 'timeout', 'closed'])
-const pending: Outcome = { type: 'unknown', code: 'pending' }
+const pending: HistoryOutcome = { type: 'unknown', code: 'pending' }
 
 /** A watch that is being recorded. */
 export interface RecordedWatch {
@@ -29,11 +29,11 @@ export interface RecordedWatch {
   cancel(): void
 }
 
-export class Recorder<Input = unknown, Output = unknown> {
+export class CallRecorder<Input = unknown, Output = unknown> {
   /** The operations of a user's model. One whose outcome is unknown has no return. */
   readonly calls: ModelOperation<Input, Output>[] = []
   readonly #clock: Pick<Clock, 'monotonicMs'>
-  readonly #operations: Operation[] = []
+  readonly #operations: HistoryOperation[] = []
   readonly #watches: WatchRecord[] = []
   #lastMicros = 0
   #revision = 0
@@ -43,7 +43,7 @@ export class Recorder<Input = unknown, Output = unknown> {
   }
 
   /** Operations in flight count as unknown, so the list can be checked at any time. */
-  get operations(): readonly Operation[] {
+  get operations(): readonly HistoryOperation[] {
     return this.#operations
   }
 
@@ -57,7 +57,7 @@ export class Recorder<Input = unknown, Output = unknown> {
   }
 
   /** Records a request as pending. @returns the function that records its outcome */
-  begin(client: string, request: Request): (outcome: Outcome) => void {
+  begin(client: string, request: HistoryRequest): (outcome: HistoryOutcome) => void {
     const id = this.#operations.length
     const callMs = this.#stamp()
     this.#operations.push({ id, client, callMs, returnMs: callMs, request, outcome: pending })
@@ -76,9 +76,9 @@ export class Recorder<Input = unknown, Output = unknown> {
   }
 
   /** Sends and records a request. A store error is returned as an outcome, not thrown. */
-  async send(session: StoreSession, request: Request, timeoutMs: number): Promise<Outcome> {
+  async send(session: StoreSession, request: HistoryRequest, timeoutMs: number): Promise<HistoryOutcome> {
     const finish = this.begin(session.name, request)
-    let outcome: Outcome
+    let outcome: HistoryOutcome
     try {
       outcome = await session.send(request, { timeoutMs })
       this.#revision = Math.max(this.#revision, outcome.revision)
@@ -95,7 +95,7 @@ export class Recorder<Input = unknown, Output = unknown> {
 
   watch(
     session: StoreSession,
-    from: { readonly keys: Keys; readonly startRevision: number },
+    from: { readonly keys: KeySelector; readonly startRevision: number },
     onDelivery?: (delivery: Delivery) => void,
   ): RecordedWatch {
     const watch = session.watch(from.keys, from.startRevision)

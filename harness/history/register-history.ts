@@ -1,5 +1,11 @@
 /** The short format for a user's history of registers, and the transactions in which a run saves it. */
-import { type Entry, type Operation, type Outcome, steps, type Transaction } from './history.ts'
+import {
+  type KeyEntry,
+  type HistoryOperation,
+  type HistoryOutcome,
+  steps,
+  type Transaction,
+} from './history.ts'
 import { misspellingIn } from './misspelling.ts'
 import { invalidOperation, isAbsent, type ModelOperation, problemOfLargeTime } from './model-operation.ts'
 import { valueText } from './values.ts'
@@ -85,7 +91,7 @@ function problemOf(given: Given): string | undefined {
 }
 
 /** The form in which a run saves and shows the operation. */
-export function asTransaction(operation: Parsed, id: number): Operation {
+export function asTransaction(operation: Parsed, id: number): HistoryOperation {
   const { client = 'client', callMs, returnMs = callMs } = operation
   const key = String(operation.key)
   const request = requestOf(key, operation.input)
@@ -93,7 +99,7 @@ export function asTransaction(operation: Parsed, id: number): Operation {
 }
 
 /** The inverse of `asTransaction`, except that values stay text. @throws RangeError */
-export function fromTransaction(operation: Operation): Parsed {
+export function fromTransaction(operation: HistoryOperation): Parsed {
   const { id, client, callMs, returnMs, request, outcome } = operation
   const [step, guard] = request.type === 'txn' ? [request.success[0], request.guards[0]] : []
   if (!step || outcome.type === 'failed') throw invalidOperation(operation, id, 'is not one of a register')
@@ -116,10 +122,10 @@ function requestOf(key: string, input: RegisterInput): Transaction {
   return { ...write, guards: [guard] }
 }
 
-function outcomeOf(key: string, { input, output, returnMs }: Parsed): Outcome {
+function outcomeOf(key: string, { input, output, returnMs }: Parsed): HistoryOutcome {
   if (returnMs === undefined) return { type: 'unknown', code: 'no return' }
   if (input.type !== 'read') return { type: 'ok', revision: 0, succeeded: output !== false, results: [] }
-  const entries: readonly Entry[] = isAbsent(output)
+  const entries: readonly KeyEntry[] = isAbsent(output)
     ? []
     : [{ key, value: valueText(output), createRevision: 0, modRevision: 0, version: 0 }]
   return { type: 'ok', revision: 0, succeeded: true, results: [entries] }

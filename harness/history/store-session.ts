@@ -1,18 +1,28 @@
 /** Sends a history's requests to a `StoreClient` under one prefix, and converts the responses. */
 import { unreachable } from '../../lib/platform/assert.ts'
 import {
-  type CallOptions,
+  type StoreCallOptions,
   type Compare,
   type KeyValue,
-  type Operation,
+  type TxnOperation,
   type OperationResult,
   prefixEnd,
   type RangeRequest,
   type StoreClient,
   type Watch,
-  type WatchEvent,
+  type KeyEvent,
 } from '../../store/client/index.ts'
-import type { OkOutcome, Change, Entry, Get, Guard, Keys, Request, Step, Transaction } from './history.ts'
+import type {
+  OkOutcome,
+  KeyChange,
+  KeyEntry,
+  Get,
+  TransactionGuard,
+  KeySelector,
+  HistoryRequest,
+  TransactionStep,
+  Transaction,
+} from './history.ts'
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
@@ -31,7 +41,7 @@ export class StoreSession {
   }
 
   /** @throws StoreError */
-  async send(request: Request, options: CallOptions): Promise<OkOutcome> {
+  async send(request: HistoryRequest, options: StoreCallOptions): Promise<OkOutcome> {
     switch (request.type) {
       case 'txn':
         return this.#transact(request, options)
@@ -53,11 +63,11 @@ export class StoreSession {
     }
   }
 
-  watch(keys: Keys, startRevision: number): Watch {
+  watch(keys: KeySelector, startRevision: number): Watch {
     return this.#client.watch({ ...this.#span(keys), startRevision, prevKv: true, progressNotify: true })
   }
 
-  changeOf({ type, kv, prevKv }: WatchEvent): Change {
+  changeOf({ type, kv, prevKv }: KeyEvent): KeyChange {
     const entry = this.#entry(kv)
     const previous = prevKv && this.#entry(prevKv)
     return { revision: kv.modRevision, key: entry.key, entry: type === 'put' ? entry : undefined, previous }
@@ -67,7 +77,7 @@ export class StoreSession {
     return this.#client.close()
   }
 
-  async #transact({ guards, success, failure }: Transaction, options: CallOptions): Promise<OkOutcome> {
+  async #transact({ guards, success, failure }: Transaction, options: StoreCallOptions): Promise<OkOutcome> {
     const [first] = success
     if (guards.length === 0 && success.length === 1 && first?.type === 'get')
       return this.#read(this.#range(first), options)
@@ -85,7 +95,7 @@ export class StoreSession {
     }
   }
 
-  async #read(request: RangeRequest, options: CallOptions): Promise<OkOutcome> {
+  async #read(request: RangeRequest, options: StoreCallOptions): Promise<OkOutcome> {
     const { revision, kvs, count, more } = await this.#client.range(request, options)
     return {
       type: 'ok',
@@ -96,7 +106,7 @@ export class StoreSession {
     }
   }
 
-  #span({ key, isPrefix }: Keys): { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array } {
+  #span({ key, isPrefix }: KeySelector): { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array } {
     const start = encoder.encode(this.#prefix + key)
     return isPrefix ? { key: start, rangeEnd: prefixEnd(start) } : { key: start }
   }
@@ -105,21 +115,21 @@ export class StoreSession {
     return { ...this.#span(get), limit: get.limit }
   }
 
-  #compare(guard: Guard): Compare {
+  #compare(guard: TransactionGuard): Compare {
     const { key } = this.#span(guard)
     return 'value' in guard
       ? { key, operator: '=', target: 'value', value: encoder.encode(guard.value) }
       : { key, operator: '=', target: 'mod', value: guard.modRevision }
   }
 
-  #operation(step: Step): Operation {
+  #operation(step: TransactionStep): TxnOperation {
     if (step.type === 'get') return { type: 'range', ...this.#range(step) }
     if (step.type === 'delete') return { type: 'delete', ...this.#span(step), prevKv: true }
     const { key } = this.#span(step)
     return { type: 'put', key, value: encoder.encode(step.value), lease: step.lease, prevKv: !step.isBlind }
   }
 
-  #entry({ key, value, createRevision, modRevision, version, lease }: KeyValue): Entry {
+  #entry({ key, value, createRevision, modRevision, version, lease }: KeyValue): KeyEntry {
     const name = decoder.decode(key).slice(this.#prefix.length)
     return { key: name, value: decoder.decode(value), createRevision, modRevision, version, lease }
   }

@@ -6,9 +6,9 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import { showValue } from '../../lib/platform/encoding/show-value.ts'
 import {
-  type CallOptions,
+  type StoreCallOptions,
   type Compare,
-  type Operation,
+  type TxnOperation,
   type OperationResult,
   type RangeRequest,
   type RangeResponse,
@@ -19,7 +19,7 @@ import {
   type Watch,
   type WatchRequest,
 } from '../../store/client/store-client.ts'
-import type { Call } from '../../lib/trace/trace.ts'
+import type { TracedCall } from '../../lib/trace/trace.ts'
 import { uncertain } from './recorder.ts'
 
 type Text = string | Uint8Array
@@ -29,19 +29,19 @@ type WithText<T> = T extends Uint8Array ? Text : T extends object ? { [K in keyo
 /** Strings are encoded as UTF-8. Every request can fail with a `StoreError`. */
 export interface TaskStore extends StoreClient {
   /** A linearizable read. Undefined if the key does not exist. */
-  get(key: Text, options?: CallOptions): Promise<string | undefined>
-  put(key: Text, value: Text, options?: CallOptions): Promise<void>
+  get(key: Text, options?: StoreCallOptions): Promise<string | undefined>
+  put(key: Text, value: Text, options?: StoreCallOptions): Promise<void>
   /** Returns whether the key existed. */
-  delete(key: Text, options?: CallOptions): Promise<boolean>
-  range(request: WithText<RangeRequest>, options?: CallOptions): Promise<RangeResponse>
-  txn(request: WithText<TxnRequest>, options?: CallOptions): Promise<TxnResponse>
+  delete(key: Text, options?: StoreCallOptions): Promise<boolean>
+  range(request: WithText<RangeRequest>, options?: StoreCallOptions): Promise<RangeResponse>
+  txn(request: WithText<TxnRequest>, options?: StoreCallOptions): Promise<TxnResponse>
   watch(request: WithText<WatchRequest>): Watch
 }
 
 const textLengthMax = 400
 
 /** Appends to `calls`. A request in flight is listed without a return. */
-export function taskStore(client: StoreClient, clock: Clock, calls: Call[]): TaskStore {
+export function taskStore(client: StoreClient, clock: Clock, calls: TracedCall[]): TaskStore {
   const record = recorderOf(clock, calls)
   const range: TaskStore['range'] = async (given, options) => {
     const request = trusted<RangeRequest>(encoded(given))
@@ -62,7 +62,7 @@ export function taskStore(client: StoreClient, clock: Clock, calls: Call[]): Tas
       (response) => `${resultText({ ...response, type: 'txn' })} at revision ${response.revision}`,
     )
   }
-  const write = (operation: WithText<Operation>, options?: CallOptions) =>
+  const write = (operation: WithText<TxnOperation>, options?: StoreCallOptions) =>
     txn({ compare: [], success: [operation], failure: [] }, options)
   return {
     range,
@@ -95,7 +95,7 @@ export function taskStore(client: StoreClient, clock: Clock, calls: Call[]): Tas
   }
 }
 
-function recorderOf(clock: Clock, calls: Call[]) {
+function recorderOf(clock: Clock, calls: TracedCall[]) {
   return async <T>(
     request: string,
     isWrite: boolean,
@@ -139,7 +139,7 @@ function encoded(request: unknown): unknown {
   return Object.fromEntries(fields)
 }
 
-function operationText(operation: Operation): string {
+function operationText(operation: TxnOperation): string {
   if (operation.type === 'put') return `put ${decoded(operation.key)}=${decoded(operation.value)}`
   if (operation.type !== 'txn') {
     const verb = operation.type === 'delete' ? 'delete' : operation.serializable ? 'local get' : 'get'

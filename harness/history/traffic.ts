@@ -4,31 +4,31 @@
  */
 import { pick, type Random } from '../../lib/platform/random.ts'
 import {
-  type Entry,
+  type KeyEntry,
   type Get,
-  type Guard,
-  type Keys,
-  type Outcome,
+  type TransactionGuard,
+  type KeySelector,
+  type HistoryOutcome,
   type Put,
-  type Request,
-  type Step,
+  type HistoryRequest,
+  type TransactionStep,
   steps,
 } from './history.ts'
 
 export const trafficKinds = ['registers', 'transactions', 'appends', 'past', 'leases', 'watches'] as const
 export type TrafficKind = (typeof trafficKinds)[number]
 
-export const registerKeys: Keys = { key: 'r/', isPrefix: true }
-export const listKeys: Keys = { key: 'a/', isPrefix: true }
-export const leasedKeys: Keys = { key: 'l/', isPrefix: true }
-export const allKeys: Keys = { key: '', isPrefix: true }
+export const registerKeys: KeySelector = { key: 'r/', isPrefix: true }
+export const listKeys: KeySelector = { key: 'a/', isPrefix: true }
+export const leasedKeys: KeySelector = { key: 'l/', isPrefix: true }
+export const allKeys: KeySelector = { key: '', isPrefix: true }
 
 /** The interface of one client. */
-export interface Actor {
+export interface TrafficClient {
   readonly random: Random
-  send(request: Request): Promise<Outcome>
+  send(request: HistoryRequest): Promise<HistoryOutcome>
   /** Replaces the client's watch. */
-  watch(keys: Keys, startRevision: number): void
+  watch(keys: KeySelector, startRevision: number): void
   /** An increasing number that is unique in this run. */
   serial(): number
   /** A recent revision, or one near the compact revision. */
@@ -42,7 +42,7 @@ const listsInUse = 3
 
 /** Each kind of traffic and its weight. */
 export const traffic: Readonly<
-  Record<TrafficKind, { readonly weight: number; readonly turn: (actor: Actor) => unknown }>
+  Record<TrafficKind, { readonly weight: number; readonly turn: (actor: TrafficClient) => unknown }>
 > = {
   registers: { weight: 16, turn: useRegister },
   transactions: { weight: 4, turn: transact },
@@ -53,18 +53,18 @@ export const traffic: Readonly<
 }
 
 const get = (key: string): Get => ({ type: 'get', key })
-const put = (actor: Actor, key: string): Put => ({ type: 'put', key, value: `v${actor.serial()}` })
+const put = (actor: TrafficClient, key: string): Put => ({ type: 'put', key, value: `v${actor.serial()}` })
 const register = (index: number): string => `${registerKeys.key}${index % registerCount}`
-const unchanged = (key: string, entry: Entry | undefined): Guard => ({
+const unchanged = (key: string, entry: KeyEntry | undefined): TransactionGuard => ({
   key,
   modRevision: entry?.modRevision ?? 0,
 })
 
-function someKeys({ random }: Actor): Keys {
+function someKeys({ random }: TrafficClient): KeySelector {
   return pick(random, [registerKeys, { key: register(random.int(registerCount)) }])
 }
 
-function useRegister(actor: Actor): Promise<unknown> {
+function useRegister(actor: TrafficClient): Promise<unknown> {
   const key = register(actor.random.int(registerCount))
   const draw = actor.random.int(16)
   if (draw < 7) return actor.send(steps(get(key)))
@@ -74,17 +74,17 @@ function useRegister(actor: Actor): Promise<unknown> {
 }
 
 /** Creates, updates and deletes as the apiserver does. */
-async function compareAndSwap(actor: Actor, key: string): Promise<void> {
+async function compareAndSwap(actor: TrafficClient, key: string): Promise<void> {
   const read = await actor.send(steps(get(key)))
   if (read.type !== 'ok') return
   const entry = read.results[0]?.[0]
   const guard = entry && actor.random.int(4) === 0 ? { key, value: entry.value } : unchanged(key, entry)
-  const write: Step =
+  const write: TransactionStep =
     actor.random.int(6) === 0 ? { type: 'delete', key } : { ...put(actor, key), isBlind: true }
   await actor.send({ type: 'txn', guards: [guard], success: [write], failure: [get(key)] })
 }
 
-async function transact(actor: Actor): Promise<void> {
+async function transact(actor: TrafficClient): Promise<void> {
   const { random } = actor
   const list: Get = { type: 'get', ...registerKeys }
   const read = await actor.send(steps({ ...list, limit: pick(random, [0, 0, 3]) }))
@@ -97,7 +97,7 @@ async function transact(actor: Actor): Promise<void> {
       read.results[0]?.find((entry) => entry.key === key),
     ),
   )
-  const writes: readonly Step[] =
+  const writes: readonly TransactionStep[] =
     random.int(12) === 0
       ? [{ type: 'delete', ...registerKeys }]
       : keys.map((key) => (random.int(4) === 0 ? { type: 'delete', key } : put(actor, key)))
@@ -107,7 +107,7 @@ async function transact(actor: Actor): Promise<void> {
 /**
  * Appends one element to one or two lists, by compare-and-swap, and reads the others in the same transaction.
  */
-async function append(actor: Actor): Promise<void> {
+async function append(actor: TrafficClient): Promise<void> {
   const element = actor.serial()
   const oldest = Math.floor(element / serialsPerList)
   const shift = actor.random.int(listsInUse)
@@ -131,17 +131,17 @@ async function append(actor: Actor): Promise<void> {
 }
 
 /** Sometimes starts at a future revision. */
-function watch(actor: Actor): void {
+function watch(actor: TrafficClient): void {
   actor.watch(someKeys(actor), actor.pastRevision() + pick(actor.random, [0, 0, 0, 30]))
 }
 
-function readPast(actor: Actor): Promise<unknown> {
+function readPast(actor: TrafficClient): Promise<unknown> {
   const revision = actor.random.int(3) === 0 ? undefined : actor.pastRevision()
   return actor.send({ type: 'local-read', get: { type: 'get', ...someKeys(actor) }, revision })
 }
 
 /** Attaches two keys to a new lease. One may be detached again; the lease is revoked or left to expire. */
-async function useLease(actor: Actor): Promise<void> {
+async function useLease(actor: TrafficClient): Promise<void> {
   const granted = await actor.send({ type: 'grant', ttlSeconds: 2 })
   if (granted.type !== 'ok' || granted.lease === undefined) return
   const { lease } = granted

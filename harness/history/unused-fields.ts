@@ -4,7 +4,7 @@
  * operation is doubtful.
  */
 import { propertiesOf } from '../../lib/platform/narrowing.ts'
-import type { Fields, PairedEvents } from './jepsen-events.ts'
+import type { JepsenFields, PairedEvents } from './jepsen-events.ts'
 import { readFunctions } from './jepsen-keys.ts'
 import { isAbsent, type ModelOperation, shortText } from './model-operation.ts'
 
@@ -37,7 +37,7 @@ const valueSuspicions: Readonly<Record<string, string>> = { delete: 'a key', inc
 
 export function collectUnusedFields(
   unused: Map<string, UnusedField>,
-  record: Fields,
+  record: JepsenFields,
   form: RecordForm,
   line: number,
 ): void {
@@ -95,7 +95,7 @@ function inputOf(operation: Operation): Readonly<Record<string, unknown>> {
   return propertiesOf(propertiesOf(operation).input)
 }
 
-function suspicionOf(name: string, record: Fields, form: RecordForm): string | undefined {
+function suspicionOf(name: string, record: JepsenFields, form: RecordForm): string | undefined {
   const word = name.toLowerCase().replace(/[-_?]/g, '')
   const value = record[name]
   if (keyNames.test(word) && isAbsent(record['key'])) return 'a key'

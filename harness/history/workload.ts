@@ -10,11 +10,11 @@ import { type Clock, sleep } from '../../lib/platform/clock.ts'
 import { pick, type Random } from '../../lib/platform/random.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { type StoreClient, StoreError } from '../../store/client/index.ts'
-import { type History, type OkOutcome, type ReadMode, type Request, steps } from './history.ts'
-import { type RecordedWatch, Recorder } from './recorder.ts'
+import { type History, type OkOutcome, type ReadMode, type HistoryRequest, steps } from './history.ts'
+import { type RecordedWatch, CallRecorder } from './recorder.ts'
 import { StoreSession } from './store-session.ts'
 import {
-  type Actor,
+  type TrafficClient,
   allKeys,
   leasedKeys,
   listKeys,
@@ -80,11 +80,11 @@ const retryMs = 50
 const waitAfterViolationMsMax = 3_000
 const pastRevisionsMax = 30
 
-export class Workload {
+export class StoreWorkload {
   /** While this is set, the clients that write begin no further iteration. */
   isHeld = false
   readonly #options: WorkloadOptions
-  readonly #recorder: Recorder
+  readonly #recorder: CallRecorder
   readonly #sessions: StoreSession[] = []
   readonly #witnesses = new Map<string | undefined, Witness>()
   readonly #stalls: string[] = []
@@ -98,7 +98,7 @@ export class Workload {
 
   constructor(options: WorkloadOptions) {
     this.#options = options
-    this.#recorder = new Recorder(options.clock)
+    this.#recorder = new CallRecorder(options.clock)
   }
 
   /** The clients start as soon as the store responds. */
@@ -212,7 +212,7 @@ export class Workload {
       await expect('no read succeeded', () => this.#send(session, steps({ type: 'get', ...keys })))
     if (!(await expect('the last write did not succeed', write))) return
     const { revision } = this.#recorder
-    const everything: Request = { type: 'local-read', get: { type: 'get', ...allKeys }, revision }
+    const everything: HistoryRequest = { type: 'local-read', get: { type: 'get', ...allKeys }, revision }
     for (const [name, witness] of this.#witnesses) {
       // A client cannot find a cluster from which all of its endpoints have been removed.
       const endpoints = name === undefined ? this.#options.members : [name]
@@ -241,7 +241,7 @@ export class Workload {
       Array.from({ length: traffic[kind].weight }, () => traffic[kind].turn),
     )
     let watch: RecordedWatch | undefined
-    const actor: Actor = {
+    const actor: TrafficClient = {
       random,
       send: (request) => this.#recorder.send(session, request, this.#timeoutMs),
       serial: () => this.#nextSerial(),
@@ -263,7 +263,7 @@ export class Workload {
   }
 
   async #read(session: StoreSession, everyMs: number, signal: AbortSignal): Promise<void> {
-    const request: Request =
+    const request: HistoryRequest =
       this.#options.reads === 'serializable'
         ? { type: 'local-read', get: { type: 'get', key: `${registerKeys.key}0` } }
         : steps({ type: 'get', ...registerKeys, limit: 1 })
@@ -324,7 +324,7 @@ export class Workload {
 
   async #send(
     session: StoreSession,
-    request: Request,
+    request: HistoryRequest,
     timeoutMs = this.#timeoutMs,
   ): Promise<OkOutcome | undefined> {
     const outcome = await this.#recorder.send(session, request, timeoutMs)

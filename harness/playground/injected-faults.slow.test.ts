@@ -1,12 +1,12 @@
 import t from 'tap'
-import type { Frame } from '../../cluster/dashboard/protocol.ts'
+import type { DashboardFrame } from '../../cluster/dashboard/protocol.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { type OfferedKind, offeredKinds } from './fault-choices.ts'
-import { parseAction } from './script.ts'
+import { parseVisitorAction } from './script.ts'
 import { Session } from './session.ts'
 
 interface During {
-  readonly frame: Frame
+  readonly frame: DashboardFrame
   /** The leader before the fault. */
   readonly leader: string
   readonly latencyMsMax: number
@@ -72,7 +72,7 @@ async function inject(kind: OfferedKind, fields: object | undefined) {
   const lastFrame = () => defined(session.recording.frames.at(-1), 'a frame')
   const leader = String(lastFrame().leader)
   const fault = { kind, target: `${cases[kind].on ?? 'm'}${leader.slice(1)}`, ...fields }
-  const action = parseAction({ type: 'fault', fault }, machines)
+  const action = parseVisitorAction({ type: 'fault', fault }, machines)
   const { traceHash } = await session.advance({ untilUs: 3_400_000, actions: [{ atUs: 500_000, ...action }] })
   return { session, leader, traceHash, lastFrame }
 }

@@ -3,7 +3,7 @@ import type { MemoryCluster } from '../../cluster/library/memory-cluster.ts'
 import { isPodReady } from '../../lib/api/core/pod-conditions.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
 import type { Deployment, Pod, ReplicaSet } from '../../lib/api/types.ts'
-import { counted, duration, listed } from '../../lib/trace/wording.ts'
+import { counted, describeDuration, listed } from '../../lib/trace/wording.ts'
 import type { JourneyStage, JourneyView } from './protocol.ts'
 import type { CopiedObject } from './stored-objects.ts'
 
@@ -134,6 +134,6 @@ export class Journey {
   }
 
   #elapsed(): string {
-    return duration(this.#cluster.platform.clock.monotonicMs() - this.#startMs)
+    return describeDuration(this.#cluster.platform.clock.monotonicMs() - this.#startMs)
   }
 }

@@ -1,28 +1,28 @@
 /** Keeps what the simulated processes record, for the player. Recording does not change a run. */
 import type { Elections, ElectionSource } from '../../cluster/observer/observed-cluster.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
-import type { Layout } from '../../lib/faults/active/fault-target.ts'
-import type { Recorder } from '../../lib/platform/recorder.ts'
+import type { ProcessLayout } from '../../lib/faults/active/fault-target.ts'
+import type { ElectionRecorder } from '../../lib/platform/recorder.ts'
 import type { TraceEvent } from '../../lib/trace/events.ts'
 import { failoversOf } from '../../lib/trace/failovers.ts'
 import { merged } from '../../lib/trace/records.ts'
-import { stepsOf } from '../../lib/trace/steps.ts'
-import { emptyTrace, type Group } from '../../lib/trace/trace.ts'
+import { traceStepsOf } from '../../lib/trace/steps.ts'
+import { emptyTrace, type ProcessGroup } from '../../lib/trace/trace.ts'
 
 /** The player derives its steps again after each change, which must not delay the response to a click. */
 const eventsMax = 1_200
 
-export class LiveRecords implements ElectionSource, Omit<Recorder, 'nowMs'> {
+export class LiveRecords implements ElectionSource, Omit<ElectionRecorder, 'nowMs'> {
   /** While this is set, members record every turn, and not only those of elections. */
   isComplete = false
   /** The number of recorded turns in which a member received a message. */
   receptions = 0
-  #groups: readonly Group[] = []
+  #groups: readonly ProcessGroup[] = []
   readonly #events: TraceEvent[] = []
   #count = 0
   #elections: Elections | undefined
 
-  showMachines({ machines }: Layout): void {
+  showMachines({ machines }: ProcessLayout): void {
     this.#groups = machines.map(({ name, processes }) => ({
       name: `machine ${name}`,
       processes: processes.filter((process) => /^[mcs]/.test(process)),
@@ -48,7 +48,7 @@ export class LiveRecords implements ElectionSource, Omit<Recorder, 'nowMs'> {
 
   /** The player's sentence for the last turn in which a member received a message. */
   describeLastReception(): string | undefined {
-    return stepsOf(this.read().trace).findLast(
+    return traceStepsOf(this.read().trace).findLast(
       ({ event }) => event?.type === 'raft' && event.received.length > 0,
     )?.text
   }

@@ -15,7 +15,7 @@ export interface WorkerCalls {
   listObjects(): Promise<readonly ListedObject[]>
   /** Undefined if there is no such object. */
   readObject(uid: string): Promise<ObjectText | undefined>
-  search(request: StaleReadSearch): Promise<SearchResult>
+  search(request: StaleReadSearch): Promise<PropertySearchResult>
 }
 
 export type WorkerRequest = {
@@ -96,7 +96,7 @@ export interface SearchTrial {
   readonly result: 'held' | 'violated' | 'unknown'
 }
 
-export interface SearchResult {
+export interface PropertySearchResult {
   readonly shrinks: number
   /** Absent if no schedule had a violation. */
   readonly counterexample?: {

@@ -3,7 +3,7 @@
  * event. A link and a saved file hold this data, and are not trusted. Used in Node and in the page.
  */
 import { parseCommand } from '../../cluster/dashboard/command-parser.ts'
-import type { Command } from '../../cluster/dashboard/protocol.ts'
+import type { DashboardCommand } from '../../cluster/dashboard/protocol.ts'
 import { fieldOf, trusted } from '../../lib/api/meta/json.ts'
 import { type FaultEffect, fieldsOfKind } from '../../lib/faults/fault.ts'
 import { fromBase64, toBase64 } from '../../lib/platform/encoding/base64.ts'
@@ -25,7 +25,7 @@ export interface ObjectName {
 }
 
 export type VisitorAction =
-  | { readonly type: 'command'; readonly command: Command }
+  | { readonly type: 'command'; readonly command: DashboardCommand }
   | { readonly type: 'fault'; readonly fault: OfferedFault }
   /** `id` is the index of the action that began the fault. */
   | { readonly type: 'end-fault'; readonly id: number }
@@ -72,7 +72,7 @@ export function parseSavedRun(text: string): SavedRun {
   const actions: TimedAction[] = []
   for (const action of given) {
     const atUs = integerIn(action, 'atUs', actions.at(-1)?.atUs ?? 0, endUs)
-    actions.push({ atUs, ...parseAction(action, machines) })
+    actions.push({ atUs, ...parseVisitorAction(action, machines) })
   }
   return {
     playground: 1,
@@ -86,7 +86,7 @@ export function parseSavedRun(text: string): SavedRun {
 }
 
 /** Keeps only the known fields. @throws RangeError */
-export function parseAction(value: unknown, machines: number): VisitorAction {
+export function parseVisitorAction(value: unknown, machines: number): VisitorAction {
   const type = fieldOf(value, 'type')
   switch (type) {
     case 'command': {

@@ -6,7 +6,9 @@ import { Session } from './session.ts'
 import { searchStaleRead } from './stale-read.ts'
 
 /** @returns the receiver of requests. Each request gets one `result` or `error`, in the order of arrival. */
-export function createService(reply: (reply: WorkerReply) => void): (request: WorkerRequest) => void {
+export function createPlaygroundService(
+  reply: (reply: WorkerReply) => void,
+): (request: WorkerRequest) => void {
   let opened: Session | undefined
   const session = (): Session => defined(opened, 'an open session')
   const calls: WorkerCalls = {

@@ -4,16 +4,21 @@
  */
 import type { Details, StreamEvent } from '../../cluster/dashboard/index.ts'
 import type { Phrase } from '../../cluster/dashboard/phrases.ts'
-import type { Command } from '../../cluster/dashboard/protocol.ts'
-import { emptyRecording, eventsOf, record, type Recording } from '../../cluster/dashboard/recording.ts'
+import type { DashboardCommand } from '../../cluster/dashboard/protocol.ts'
+import {
+  emptyRecording,
+  backlogEventsOf,
+  withStreamEvent,
+  type DashboardRecording,
+} from '../../cluster/dashboard/recording.ts'
 import { MemoryCluster } from '../../cluster/library/memory-cluster.ts'
-import { settingsOf } from '../../cluster/library/settings.ts'
+import { librarySettingsOf } from '../../cluster/library/settings.ts'
 import { ClusterObserver } from '../../cluster/observer/cluster-observer.ts'
 import { type Act, executeCommand } from '../../cluster/observer/commands.ts'
 import { version } from '../../cluster/version.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 import { processesUnder } from '../../lib/faults/active/active-fault.ts'
-import { act, describeActive, isOfProcess, remedyFor } from '../../lib/faults/active/commands.ts'
+import { applyAction, describeActive, isOfProcess, remedyFor } from '../../lib/faults/active/commands.ts'
 import { describeUntimed } from '../../lib/faults/fault.ts'
 import { assert, defined, messageOf } from '../../lib/platform/assert.ts'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
@@ -42,7 +47,7 @@ export class Session {
   readonly objects = new StoredObjects()
   readonly #world: SimWorld
   readonly #cluster: MemoryCluster
-  readonly #api: ApiClient
+  readonly #api: ComponentClient
   readonly #observed: SimulatedCluster
   readonly #observer: ClusterObserver
   readonly #records = new LiveRecords()
@@ -63,7 +68,7 @@ export class Session {
     this.#world = world
     this.#faults = new InjectedFaults(world, () => this.#cluster)
     const hooks = { ...this.#faults.hooks(), hasShortHistory: true }
-    this.#cluster = new MemoryCluster(world, settingsOf({ isolation: 'sim', machines }), hooks)
+    this.#cluster = new MemoryCluster(world, librarySettingsOf({ isolation: 'sim', machines }), hooks)
     this.#records.showMachines(this.#cluster.faults.layout)
     this.#observed = new SimulatedCluster(this.#cluster, machines)
     this.#journey = new Journey(this.#cluster)
@@ -84,7 +89,7 @@ export class Session {
     })
   }
 
-  get recording(): Recording {
+  get recording(): DashboardRecording {
     return this.#recording
   }
 
@@ -128,7 +133,7 @@ export class Session {
 
   async view(isExact: boolean): Promise<SessionView> {
     if (isExact) await this.#observer.refresh()
-    const events = this.#unviewed ?? eventsOf(this.#recording)
+    const events = this.#unviewed ?? backlogEventsOf(this.#recording)
     this.#unviewed = []
     const containers: Record<string, number> = {}
     for (const { name } of this.#cluster.faults.layout.machines) {
@@ -204,9 +209,10 @@ export class Session {
     }
   }
 
-  async #execute(command: Command): Promise<void> {
+  async #execute(command: DashboardCommand): Promise<void> {
     const { faults } = this.#cluster
-    const actOn: Act = async (action, target) => defined((await act(faults, action, [target]))[0], target)
+    const actOn: Act = async (action, target) =>
+      defined((await applyAction(faults, action, [target]))[0], target)
     if (command.action === 'heal-all') await this.#faults.endAll()
     else if ('target' in command || 'links' in command) await executeCommand(faults, actOn, command)
     else this.#isTrafficOn = command.action === 'traffic-on'
@@ -225,7 +231,7 @@ export class Session {
 
   #publish(given: StreamEvent): void {
     const event = given.type === 'frame' ? { ...given, leases: this.#onShownClock(given.leases) } : given
-    this.#recording = record(this.#recording, event)
+    this.#recording = withStreamEvent(this.#recording, event)
     if (this.#unviewed && this.#unviewed.push(event) > unviewedMax) this.#unviewed = undefined
   }
 

@@ -6,7 +6,7 @@ import { adminIdentity, simApiClient } from '../../cluster/library/simulated/com
 import type { ObserverClients } from '../../cluster/observer/cluster-observer.ts'
 import type { ObservedCluster } from '../../cluster/observer/observed-cluster.ts'
 import { type ClusterStatus, clusterStatus } from '../../cluster/supervisor/cluster-status.ts'
-import type { Observation } from '../../cluster/supervisor/observation.ts'
+import type { ProcessObservation } from '../../cluster/supervisor/observation.ts'
 import { version } from '../../cluster/version.ts'
 import type { ActiveFaults } from '../../lib/faults/active/active-faults.ts'
 import { isMember, isOfKind, processKindOf } from '../../lib/faults/active/fault-target.ts'
@@ -39,12 +39,12 @@ export class SimulatedCluster implements ObservedCluster {
     })
   }
 
-  async observeAll(): Promise<readonly Observation[]> {
+  async observeAll(): Promise<readonly ProcessObservation[]> {
     const { isolated } = this.faults.wanted()
     return this.#names.map((name) => this.#observe(name, isolated.has(name)))
   }
 
-  async status(observations: readonly Observation[]): Promise<ClusterStatus> {
+  async status(observations: readonly ProcessObservation[]): Promise<ClusterStatus> {
     const status = clusterStatus({
       cluster: this.cluster,
       dir: '',
@@ -75,7 +75,7 @@ export class SimulatedCluster implements ObservedCluster {
     }
   }
 
-  #observe(name: string, isCut: boolean): Observation {
+  #observe(name: string, isCut: boolean): ProcessObservation {
     const { process, starts, component, member } = this.#memory.inspect(name)
     const isPaused = process?.isPaused ?? false
     const isKeptDown = this.faults.wanted().processes.has(name)

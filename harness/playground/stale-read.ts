@@ -5,10 +5,10 @@ import { schedules } from '../../lib/faults/arbitraries.ts'
 import { describeFault, type Schedule } from '../../lib/faults/fault.ts'
 import type { Run } from '../checkers/run.ts'
 import { linearizationOf, traceOf } from '../report/run-trace.ts'
-import { runScenario, scenarioOf } from '../sim/index.ts'
+import { runScenario, generateScenario } from '../sim/index.ts'
 import { staleReadLoad } from '../sim/scenarios/profiles.ts'
 import { memberNames } from '../sim/scenarios/scenario.ts'
-import type { SearchResult, SearchTrial, StaleReadSearch } from './protocol.ts'
+import type { PropertySearchResult, SearchTrial, StaleReadSearch } from './protocol.ts'
 
 const members = 3
 /** Without a violation, the search ends after this many schedules. */
@@ -17,10 +17,10 @@ const trialsMax = { serializable: 100, linearizable: 12 }
 export async function searchStaleRead(
   { reads, seed, example }: StaleReadSearch,
   onTrial: (trial: SearchTrial) => void,
-): Promise<SearchResult> {
+): Promise<PropertySearchResult> {
   const simulate = async (schedule: Schedule, isRecorded: boolean): Promise<Run> => {
     const settings = { members, hasSmallLimits: false, reads, ...staleReadLoad, schedule }
-    return (await runScenario(scenarioOf('store', 1n, settings), { isRecorded })).run
+    return (await runScenario(generateScenario('store', 1n, settings), { isRecorded })).run
   }
   const holds = async (schedule: Schedule): Promise<boolean> => {
     const { verdict, history } = await simulate(schedule, false)

@@ -12,7 +12,7 @@ import type { Persisted } from '../../lib/api/persisted.ts'
 import type { Event } from '../../lib/api/types.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
 import { type Clock, sleep } from '../../lib/platform/clock.ts'
-import { decodeText } from '../../lib/platform/encoding/text-encoding.ts'
+import { decodeTextFile } from '../../lib/platform/encoding/text-encoding.ts'
 import { type KeyValue, prefixEnd, type StoreClient } from '../../store/client/index.ts'
 import type { ListedObject, ObjectText } from './protocol.ts'
 import type { ObjectName } from './script.ts'
@@ -79,7 +79,7 @@ export class StoredObjects {
     const watch = store.watch({ ...range, startRevision: revision + 1 })
     for (let batch = await watch.read(); batch !== undefined; batch = await watch.read()) {
       for (const { type, kv } of batch.events) {
-        if (type === 'delete') this.#byKey.delete(decodeText(kv.key))
+        if (type === 'delete') this.#byKey.delete(decodeTextFile(kv.key))
         const object = type === 'put' && this.#put(kv)
         if (object) onPut(object)
       }
@@ -88,11 +88,11 @@ export class StoredObjects {
 
   /** Undefined for a key that holds no object. */
   #put({ key, value, modRevision }: KeyValue): CopiedObject | undefined {
-    const text = decodeText(value)
+    const text = decodeTextFile(value)
     const stored = text.startsWith('{') ? trusted<CopiedObject>(parseJsonText(text)) : undefined
     if (stored?.metadata?.uid === undefined) return undefined
     const object = { ...stored, metadata: { ...stored.metadata, resourceVersion: String(modRevision) } }
-    this.#byKey.set(decodeText(key), object)
+    this.#byKey.set(decodeTextFile(key), object)
     return object
   }
 }

@@ -3,8 +3,8 @@ import t from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { openingActions } from './manifests.ts'
-import { createService } from './service.ts'
-import { generatedPlans, type Plan, runPlan, web } from './testing/generated-runs.ts'
+import { createPlaygroundService } from './service.ts'
+import { generatedPlans, type GeneratedRun, runPlan, web } from './testing/generated-runs.ts'
 import { type RunState, TimeMachine } from './time-machine.ts'
 import type { StartWorker } from './worker-client.ts'
 
@@ -12,9 +12,9 @@ const timeout = 300_000
 t.setTimeout(2 * timeout)
 
 /** A time machine whose workers run in this thread. */
-function open(plan: Omit<Plan, 'endUs'>) {
+function open(plan: Omit<GeneratedRun, 'endUs'>) {
   const states: RunState[] = []
-  const start: StartWorker = (receive) => ({ post: createService(receive), terminate: () => {} })
+  const start: StartWorker = (receive) => ({ post: createPlaygroundService(receive), terminate: () => {} })
   const onError = (message: string) => t.fail(message)
   const machine = new TimeMachine({
     start,

@@ -8,7 +8,11 @@
  *
  * After going back, the later actions are kept and happen again, until the visitor does something else.
  */
-import { emptyRecording, record, type Recording } from '../../cluster/dashboard/recording.ts'
+import {
+  emptyRecording,
+  withStreamEvent,
+  type DashboardRecording,
+} from '../../cluster/dashboard/recording.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { version } from '../../lib/platform/version.ts'
 import type { Position, SessionView, StepGoal } from './protocol.ts'
@@ -16,7 +20,7 @@ import { RunCopy } from './run-copy.ts'
 import {
   actionsMax,
   type ClusterSetup,
-  parseAction,
+  parseVisitorAction,
   runUsMax,
   savedBytesMax,
   type SavedRun,
@@ -30,7 +34,7 @@ export interface RunState {
   readonly actions: readonly TimedAction[]
   readonly position: Position
   readonly furthestUs: number
-  readonly recording: Recording
+  readonly recording: DashboardRecording
   readonly view: SessionView
   /** Answers questions about the shown moment. It changes when the run goes back. */
   readonly client: WorkerClient
@@ -97,7 +101,7 @@ export class TimeMachine {
    * @returns its index, or undefined if the run was replaced first @throws RangeError if it is refused
    */
   async act(given: VisitorAction): Promise<number | undefined> {
-    const action = parseAction(given, this.#setup.machines)
+    const action = parseVisitorAction(given, this.#setup.machines)
     let index: number | undefined
     await this.#withShown(async (copy) => {
       const { atUs, actionCount, failure } = copy.position
@@ -190,7 +194,7 @@ export class TimeMachine {
     const view = await copy.client.call('view', isExact)
     const { client, position } = copy
     // The first view of a copy begins with `hello`, which empties the recording.
-    this.#recording = view.events.reduce(record, this.#recording)
+    this.#recording = view.events.reduce(withStreamEvent, this.#recording)
     this.#furthestUs = Math.max(this.#furthestUs, position.atUs)
     this.#state = {
       setup: this.#setup,

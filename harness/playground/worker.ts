@@ -1,7 +1,7 @@
 /** The entry point of the page's workers, in which the simulation runs. */
 import { trusted } from '../../lib/api/meta/json.ts'
 import type { WorkerReply, WorkerRequest } from './protocol.ts'
-import { createService } from './service.ts'
+import { createPlaygroundService } from './service.ts'
 
 interface WorkerScope {
   postMessage(reply: WorkerReply): void
@@ -11,7 +11,7 @@ interface WorkerScope {
 }
 
 const scope = trusted<WorkerScope>(globalThis)
-const receive = createService((reply) => scope.postMessage(reply))
+const receive = createPlaygroundService((reply) => scope.postMessage(reply))
 scope.addEventListener('message', ({ data }) => receive(data))
 // An unhandled rejection ends a process of Node. In a worker, the page would never learn of it.
 scope.addEventListener('unhandledrejection', ({ reason }) => scope.reportError(reason))

@@ -6,7 +6,7 @@ import { deployments } from '../../lib/api/apps/deployment.ts'
 import { replicaSets } from '../../lib/api/apps/replica-set.ts'
 import { statefulSets } from '../../lib/api/apps/stateful-set.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { type Clock, sleep } from '../../lib/platform/clock.ts'
 import { counted, listed } from '../../lib/trace/wording.ts'
@@ -24,7 +24,11 @@ export function isScalable({ apiVersion, kind }: ObjectName): boolean {
 }
 
 /** @returns a sentence on what was done @throws Error */
-export async function changeWorkload(api: ApiClient, clock: Clock, action: WorkloadAction): Promise<string> {
+export async function changeWorkload(
+  api: ComponentClient,
+  clock: Clock,
+  action: WorkloadAction,
+): Promise<string> {
   const client = publicClient(api)
   if (action.type === 'apply') {
     const objects = parseManifests(action.yaml, 'the manifest')

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
 import { skip } from '../../lib/platform/testing/skip.ts'
 import { prefixEnd } from '../../store/client/index.ts'
-import { E2eCluster, parsed, testTimeoutMs } from '../../test/e2e/cluster.ts'
+import { E2eCluster, parseJsonOutput, testTimeoutMs } from '../../test/e2e/cluster.ts'
 import { hasKubectl } from '../../test/e2e/user.ts'
 import { steps } from '../history/history.ts'
 
@@ -40,7 +40,7 @@ void t.test(
       `${cluster.dir}/runs`,
     )
     t.equal(code, 0, `${stdout}${stderr}`)
-    const { operations, faults } = parsed<Result>(stdout)
+    const { operations, faults } = parseJsonOutput<Result>(stdout)
     t.ok(operations.ok > 20, `${operations.ok} requests were answered`)
     const saved = `${cluster.dir}/runs/latest`
     const replay = () => cluster.run(process.execPath, ['bin/skedia.js', 'replay', saved])
@@ -53,7 +53,7 @@ void t.test(
     const [first = '', ...rest] = readFileSync(`${saved}/operations.jsonl`, 'utf8').split('\n')
     const found = { key: 'forged/a', value: '9', createRevision: 0, modRevision: 9, version: 0 }
     const forged = {
-      ...parsed<object>(first),
+      ...parseJsonOutput<object>(first),
       request: steps({ type: 'get', key: found.key }),
       outcome: { type: 'ok', revision: 0, succeeded: true, results: [[found]] },
     }

@@ -6,8 +6,8 @@ import { eventsSince, readRecords } from '../../lib/trace/records.ts'
 import { leases } from '../../lib/api/coordination/lease.ts'
 import { namespaces } from '../../lib/api/core/namespace.ts'
 import { ApiError } from '../../lib/api/meta/status.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
-import { type ApiBackend, isRefusal } from '../../lib/client/model/api-backend.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
+import { type ApiBackend, isDefiniteFailure } from '../../lib/client/model/api-backend.ts'
 import type { ObjectChange } from '../../lib/client/model/object-log.ts'
 import { ProgressProbe } from '../../lib/faults/progress/progress-probe.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
@@ -24,12 +24,12 @@ import {
   type Violation,
   type ViolationDetails,
 } from '../checkers/verdict.ts'
-import type { Operation } from '../history/history.ts'
+import type { HistoryOperation } from '../history/history.ts'
 import type { RequestCounts, Run } from '../checkers/run.ts'
 import type { Injection } from '../../lib/faults/fault.ts'
 import { findWork, monitorInvariants } from '../checkers/invariants/monitor.ts'
 import { Audit } from '../checkers/audit/audit.ts'
-import { type Action, inOwnNamespace, sampleActions } from '../workloads/actions.ts'
+import { type UserAction, inOwnNamespace, sampleActions } from '../workloads/actions.ts'
 import { deploymentsWorkload, replicaSetsWorkload, statefulSetsWorkload } from '../workloads/applications.ts'
 import { ownershipWorkload } from '../workloads/policies.ts'
 import { objectsWorkload } from '../workloads/requests.ts'
@@ -70,13 +70,13 @@ class ApiCheck {
   readonly #users: Users
   readonly #history: ApiHistory
   readonly #probe: ProgressProbe
-  readonly #tasks = new TaskGroup((error) => this.#doubts.push(messageOf(error)))
+  readonly #tasks = new TaskGroup((error) => this.#inconclusiveReasons.push(messageOf(error)))
   readonly #violations: Violation[] = []
-  readonly #doubts: string[] = []
+  readonly #inconclusiveReasons: string[] = []
   readonly #injections: Injection[] = []
   readonly #counts = { ok: 0, failed: 0, unknown: 0, watches: 0 } satisfies RequestCounts
   /** Stays empty if the watch of the store has ended early, because reads may have seen later writes. */
-  #operations: readonly Operation[] = []
+  #operations: readonly HistoryOperation[] = []
 
   constructor(platform: CheckPlatform, subject: ApiSubject, plan: CheckPlan) {
     const { clock } = platform
@@ -98,7 +98,7 @@ class ApiCheck {
       laterCeiling: () => witness.ceiling(),
     })
     monitorInvariants({ objects, violate, components: [], wallMs: () => clock.wallMs(), horizonMs: () => 0 })
-    const audited = (client: ApiClient, index: number): ApiClient =>
+    const audited = (client: ComponentClient, index: number): ComponentClient =>
       this.#audit.client(
         client,
         () => ({ author: 'user', process: `client ${index + 1}` }),
@@ -120,13 +120,13 @@ class ApiCheck {
     const startRevision = await this.#witness.readRevision()
     this.#tasks.run('witness', (ended) => this.#witness.run(this.#prefix, startRevision, ended))
     await this.#play().catch((error: unknown) => {
-      if (!signal.aborted) this.#doubts.push(messageOf(error))
+      if (!signal.aborted) this.#inconclusiveReasons.push(messageOf(error))
     })
-    if (signal.aborted) this.#doubts.push('the run was interrupted')
+    if (signal.aborted) this.#inconclusiveReasons.push('the run was interrupted')
     await this.#tasks.close()
     await this.#cleanUp()
     for (const crash of await this.#subject.crashes()) this.#violate('processes', crash)
-    if (this.#users.successCount === 0) this.#doubts.push('no action succeeded')
+    if (this.#users.successCount === 0) this.#inconclusiveReasons.push('no action succeeded')
     const { files, clock } = this.#platform
     const operations = this.#operations
     return {
@@ -143,7 +143,10 @@ class ApiCheck {
           clock.wallMs() - clock.monotonicMs(),
         ),
       },
-      verdict: mergeVerdicts([verdictOf(this.#violations, this.#doubts), checkLinearizable(operations)]),
+      verdict: mergeVerdicts([
+        verdictOf(this.#violations, this.#inconclusiveReasons),
+        checkLinearizable(operations),
+      ]),
       log: this.#subject.logLines(),
     }
   }
@@ -183,7 +186,7 @@ class ApiCheck {
       isInjecting = false
     })
     const acting = await this.#startActions(startMs, () => isInjecting)
-    this.#doubts.push(...(await striking))
+    this.#inconclusiveReasons.push(...(await striking))
     await this.#probe.stop()
     if (this.#probe.lostWrites > 0) this.#violate('API writes', 'a write of the progress probe was lost')
     waitingFor = 'the last requests'
@@ -200,7 +203,9 @@ class ApiCheck {
     const problem = await this.#waitFor(convergeMsMax, findProblem)
     // Pods may also be held up by a lack of capacity or by the machine's speed.
     if (problem)
-      this.#doubts.push(`the cluster did not converge within ${convergeMsMax / 1000} s: ${problem}`)
+      this.#inconclusiveReasons.push(
+        `the cluster did not converge within ${convergeMsMax / 1000} s: ${problem}`,
+      )
     await this.#waitForLog()
   }
 
@@ -240,7 +245,7 @@ class ApiCheck {
       isCaughtUp() ? undefined : 'the watch of the store is behind',
     )
     if (lag) {
-      this.#doubts.push(lag)
+      this.#inconclusiveReasons.push(lag)
       return
     }
     finish()
@@ -301,7 +306,11 @@ class ApiCheck {
         return response
       } catch (error) {
         counts[
-          error instanceof ApiError && error.code < 500 ? 'ok' : isRefusal(error) ? 'failed' : 'unknown'
+          error instanceof ApiError && error.code < 500
+            ? 'ok'
+            : isDefiniteFailure(error)
+              ? 'failed'
+              : 'unknown'
         ] += 1
         throw error
       }
@@ -319,13 +328,13 @@ class ApiCheck {
 }
 
 /** Requests stay in the check's namespaces, because only the changes in those are recorded. */
-function requestsOf({ timeMs, clients, seed }: CheckPlan): readonly Action[] {
+function requestsOf({ timeMs, clients, seed }: CheckPlan): readonly UserAction[] {
   const bursts = Math.ceil(Math.min(timeMs / 150, requestsMax / clients))
   const options = { startMs: 0, endMs: timeMs, workloads: [objectsWorkload], bursts, burstMax: clients }
   return sampleActions(options, seed).map(inOwnNamespace)
 }
 
-function actionsOf(plan: CheckPlan): readonly Action[] {
+function actionsOf(plan: CheckPlan): readonly UserAction[] {
   const bursts = Math.ceil(Math.min(plan.timeMs / 3000, 100))
   const options = { startMs: 0, endMs: plan.timeMs, workloads: applications, bursts, burstMax: 2 }
   return [...requestsOf(plan), ...sampleActions(options, plan.seed)]

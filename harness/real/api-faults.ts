@@ -2,7 +2,7 @@
  * Injects faults into the control plane of a running cluster, one at a time, and requires progress during
  * each.
  */
-import { numberOf } from '../../cluster/definition/cluster-file.ts'
+import { processNumberOf } from '../../cluster/definition/cluster-file.ts'
 import { supervisorTarget } from '../../cluster/observer/faults/supervisor-target.ts'
 import { Nemesis } from '../../lib/faults/nemesis.ts'
 import type { ProgressProbe } from '../../lib/faults/progress/progress-probe.ts'
@@ -76,9 +76,9 @@ export async function injectApiFaults(options: ApiFaultOptions): Promise<readonl
 function replicasOf({ members, processes, leader }: ClusterStatus, kind: string) {
   if (kind === 'machine')
     return members.map(({ name, healthy }) => {
-      const own = processes.filter((row) => numberOf(row.name) === numberOf(name))
+      const own = processes.filter((row) => processNumberOf(row.name) === processNumberOf(name))
       return {
-        name: `n${numberOf(name)}`,
+        name: `n${processNumberOf(name)}`,
         ready: healthy && own.every(({ ready }) => ready),
         leading: name === leader,
       }

@@ -6,18 +6,18 @@ import { configMaps } from '../../lib/api/core/config-map.ts'
 import { valueAt } from '../../lib/api/meta/json.ts'
 import { isNotFound } from '../../lib/api/meta/status.ts'
 import type { ConfigMap } from '../../lib/api/types.ts'
-import type { ApiBackend, Collection, Write } from '../../lib/client/model/api-backend.ts'
+import type { ApiBackend, Collection, ApiWrite } from '../../lib/client/model/api-backend.ts'
 import type { ObjectChange, ObjectLog } from '../../lib/client/model/object-log.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
-import { type Entry, type Operation, steps, type Transaction } from '../history/history.ts'
+import { type KeyEntry, type HistoryOperation, steps, type Transaction } from '../history/history.ts'
 
-type Call = Pick<Operation, 'client' | 'callMs' | 'returnMs'>
-type Recorded = Omit<Operation, 'id'>
+type Call = Pick<HistoryOperation, 'client' | 'callMs' | 'returnMs'>
+type Recorded = Omit<HistoryOperation, 'id'>
 
 export class ApiHistory {
   readonly #clock: Clock
   readonly #reads: Recorded[] = []
-  readonly #writes = new Map<Write, Call & { readonly response?: unknown }>()
+  readonly #writes = new Map<ApiWrite, Call & { readonly response?: unknown }>()
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -31,7 +31,7 @@ export class ApiHistory {
       get: async (collection, name, options) => {
         const key = `${collection.namespace}/${name}`
         const callMs = now()
-        const note = (found: readonly Entry[]): void => {
+        const note = (found: readonly KeyEntry[]): void => {
           if (!isConfigMap(collection) || options.resourceVersion) return
           const call = { client, callMs, returnMs: now() }
           this.#reads.push(completed(call, steps({ type: 'get', key }), found))
@@ -57,7 +57,7 @@ export class ApiHistory {
    * Matches each change in the store with the request that made it. A change that no single response
    * accounts for, such as a controller's, is entered as a write with an unknown outcome.
    */
-  operations(log: ObjectLog): readonly Operation[] {
+  operations(log: ObjectLog): readonly HistoryOperation[] {
     const writes = log
       .changesOf(configMaps)
       .map((change) => ({ ...this.#writeOf(change), hint: change.revision }))
@@ -88,7 +88,7 @@ export class ApiHistory {
 function completed(
   { client, callMs, returnMs }: Call,
   request: Transaction,
-  found: readonly Entry[],
+  found: readonly KeyEntry[],
 ): Recorded {
   const outcome = { type: 'ok', revision: 0, succeeded: true, results: [found] } as const
   return { client, callMs, returnMs, request, outcome }
@@ -103,6 +103,6 @@ function versionOf(object: unknown): string {
   return typeof version === 'string' ? version : ''
 }
 
-function entryOf(key: string, value: string): Entry {
+function entryOf(key: string, value: string): KeyEntry {
   return { key, value, createRevision: 0, modRevision: Number(value), version: 0 }
 }

@@ -25,7 +25,7 @@ export function cpuMicroseconds(pid: number): number {
   return (Number(fields[11]) + Number(fields[12])) * (1_000_000 / ticksPerSecond)
 }
 
-export interface Command {
+export interface ChildCommand {
   readonly path: string
   readonly args: readonly string[]
   readonly env?: Readonly<Record<string, string>>
@@ -52,7 +52,7 @@ process.on('exit', () => {
 })
 
 /** Starts a process that is killed when this one exits. */
-export function start(command: Command): ChildProcess {
+export function startChild(command: ChildCommand): ChildProcess {
   mkdirSync(command.directory, { recursive: true })
   const path = `${command.directory}/${command.name}.log`
   const output = openSync(path, 'a')
@@ -99,7 +99,7 @@ export async function end(child: ChildProcess, signal: NodeJS.Signals = 'SIGKILL
  * Polls a condition every `everyMs`.
  * @throws Error naming `what` after `timeoutMs`
  */
-export async function until(
+export async function pollUntil(
   what: string,
   condition: () => Promise<boolean> | boolean,
   { timeoutMs = 60_000, everyMs = 20 } = {},
@@ -120,7 +120,7 @@ export async function untilCalm(): Promise<void> {
   const used = () =>
     [...running].reduce((sum, { pid }) => sum + (pid === undefined ? 0 : cpuMicroseconds(pid)), 0)
   let before = used()
-  await until('the benchmark processes are idle', async () => {
+  await pollUntil('the benchmark processes are idle', async () => {
     await delay(idleWindowMs)
     const now = used()
     const isIdle = now - before < idleShare * idleWindowMs * 1000
@@ -147,7 +147,7 @@ export function isListening(port: number): Promise<boolean> {
  */
 export async function untilListening(child: ChildProcess, port: number): Promise<void> {
   try {
-    await until(`port ${port} opens`, () => {
+    await pollUntil(`port ${port} opens`, () => {
       if (!running.has(child)) throw new Error(`the process for port ${port} has exited`)
       return isListening(port)
     })

@@ -6,7 +6,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import { hasWritten, isOk } from '../history/history.ts'
 import { type FaultPlan, fitted } from './plan.ts'
-import { type Sequence, type SequenceParts, SequenceRun } from './sequence-run.ts'
+import { type FaultSequence, type SequenceParts, SequenceRun } from './sequence-run.ts'
 
 interface PlayerParts extends Omit<SequenceParts, 'onChange'> {
   readonly signal: AbortSignal
@@ -71,7 +71,7 @@ export class FaultPlayer {
   }
 
   /** A sequence gets a second attempt, because a busy machine can cause an election that disturbs it. */
-  async #playSequence(sequence: Sequence, lastStartMs: number): Promise<void> {
+  async #playSequence(sequence: FaultSequence, lastStartMs: number): Promise<void> {
     const { clock, signal, onSequence } = this.#parts
     const onChange: SequenceParts['onChange'] = (change, injection) => {
       const durationMs = Math.round(injection.endMs - injection.startMs)

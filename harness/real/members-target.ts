@@ -1,16 +1,16 @@
 /**
- * The `Target` of store members that are seen only through their client API, so it also works for etcd.
- * Network faults affect only the links between members, and clients still reach each of them.
+ * The `InjectionTarget` of store members that are seen only through their client API, so it also works for
+ * etcd. Network faults affect only the links between members, and clients still reach each of them.
  */
 import { undoActions } from '../../lib/faults/actions.ts'
 import { isAppliedBy } from '../../lib/faults/fault.ts'
 import { impairmentOf } from '../../lib/faults/impairments/impairment.ts'
-import { type Target, type Undo, UnsupportedFault } from '../../lib/faults/target.ts'
+import { type InjectionTarget, type Undo, UnsupportedFault } from '../../lib/faults/target.ts'
 import { unreachable } from '../../lib/platform/assert.ts'
 import type { Sampler } from './sampler.ts'
-import type { Subject } from './subject.ts'
+import type { CheckSubject } from './subject.ts'
 
-export function membersTarget(subject: Subject, sampler: Sampler): Target {
+export function membersTarget(subject: CheckSubject, sampler: Sampler): InjectionTarget {
   const { members } = subject
   /** The members that are killed or paused, which the sampler notices only later. */
   const stopped = new Set<string>()

@@ -5,13 +5,13 @@
  *     host .254 ── bridge ──┬── m1 .1        in 198.18.x.0/24, part of RFC 2544's benchmarking range
  *                           └── m2 .2
  */
-import type { Link } from '../../lib/faults/links.ts'
+import type { NetworkLink } from '../../lib/faults/links.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { Undo } from '../../lib/faults/target.ts'
 
 const timeoutMs = 30_000
 
-export class Namespaces {
+export class MemberNamespaces {
   readonly #processes: Platform['processes']
   readonly #members: readonly string[]
   /** Names both the bridge's namespace and the host's link. */
@@ -71,7 +71,7 @@ export class Namespaces {
   }
 
   /** Drops all packets on these links at the receiver. Each cut has its own table, so cuts may overlap. */
-  async cut(links: readonly Link[]): Promise<Undo> {
+  async cut(links: readonly NetworkLink[]): Promise<Undo> {
     this.#cuts += 1
     const table = `ip cut${this.#cuts}`
     const receivers = [...new Set(links.map(([, to]) => to))]

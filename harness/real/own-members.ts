@@ -4,7 +4,7 @@
  * fault port otherwise.
  */
 
-import type { Action } from '../../lib/faults/actions.ts'
+import type { ProcessAction } from '../../lib/faults/actions.ts'
 import { type MemberFaults, memberFaults } from '../../lib/faults/active/member-faults.ts'
 import { v8Flags } from '../../cluster/definition/memory-settings.ts'
 import type { Shell } from '../../cluster/host/shell.ts'
@@ -15,14 +15,14 @@ import { toHex } from '../../lib/platform/encoding/hex.ts'
 import { LoopDisk } from '../../lib/platform/host/loop-disk.ts'
 import { formatAddress } from '../../lib/platform/network.ts'
 import { createFileRecorder } from '../../lib/platform/node/recorder.ts'
-import type { Recorder } from '../../lib/platform/recorder.ts'
+import type { ElectionRecorder } from '../../lib/platform/recorder.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { createEtcdClient, createStoreClient, type StoreClient } from '../../store/client/index.ts'
-import { StoreCluster } from './store-cluster.ts'
+import { RealStoreCluster } from './store-cluster.ts'
 import { FakeTime, findFakeTime } from './fake-time.ts'
-import { findFreeSubnet, Namespaces } from './namespaces.ts'
+import { findFreeSubnet, MemberNamespaces } from './namespaces.ts'
 import { diskFamilies, type FaultFamily } from './families.ts'
-import { logLimits, type Subject } from './subject.ts'
+import { logLimits, type CheckSubject } from './subject.ts'
 import type { Undo } from '../../lib/faults/target.ts'
 
 interface OwnMembersOptions {
@@ -55,7 +55,7 @@ const flagsOf = {
   // With etcd's default timeouts, most faults would end before an election.
   etcd: ['--snapshot-count=500', '--heartbeat-interval=50', '--election-timeout=400'],
 }
-const statuses: Partial<Record<Action, string>> = {
+const statuses: Partial<Record<ProcessAction, string>> = {
   start: 'started',
   kill: 'killed',
   pause: 'paused',
@@ -66,7 +66,7 @@ const statuses: Partial<Record<Action, string>> = {
  * Resolves when the processes have started. Cleans up on failure.
  * @throws ProcessError, FilesError
  */
-export async function startOwnMembers(platform: Platform, options: OwnMembersOptions): Promise<Subject> {
+export async function startOwnMembers(platform: Platform, options: OwnMembersOptions): Promise<CheckSubject> {
   const subnet = options.hasNamespaces ? await findFreeSubnet(platform.processes) : undefined
   const members = new OwnMembers(platform, options, subnet)
   try {
@@ -78,19 +78,19 @@ export async function startOwnMembers(platform: Platform, options: OwnMembersOpt
   }
 }
 
-class OwnMembers implements Subject {
+class OwnMembers implements CheckSubject {
   readonly title: string
   readonly members: readonly string[]
   readonly isShared = false
   readonly isCompacted: boolean
   readonly hasExactTerms: boolean
   readonly electionsDir: string | undefined
-  readonly #recorder: Recorder | undefined
+  readonly #recorder: ElectionRecorder | undefined
   readonly #platform: Platform
   readonly #options: OwnMembersOptions
   readonly #dir: string
-  readonly #store: StoreCluster
-  readonly #namespaces: Namespaces | undefined
+  readonly #store: RealStoreCluster
+  readonly #namespaces: MemberNamespaces | undefined
   readonly #started = new Map<string, Member>()
   readonly #crashes: string[] = []
   /** For each member, the number of disk-full log lines at its last exit. */
@@ -115,8 +115,8 @@ class OwnMembers implements Subject {
     this.electionsDir = isRecorded ? `${this.#dir}/elections` : undefined
     this.#recorder = isRecorded ? createFileRecorder(`${this.electionsDir}/check.jsonl`) : undefined
     this.#namespaces =
-      subnet === undefined ? undefined : new Namespaces(platform.processes, this.members, subnet)
-    this.#store = new StoreCluster({
+      subnet === undefined ? undefined : new MemberNamespaces(platform.processes, this.members, subnet)
+    this.#store = new RealStoreCluster({
       program,
       dir: this.#dir,
       basePort,
@@ -164,7 +164,7 @@ class OwnMembers implements Subject {
     return (isNative ? createStoreClient : createEtcdClient)(this.#platform, { endpoints, tls: undefined })
   }
 
-  async act(action: Action, member: string): Promise<void> {
+  async act(action: ProcessAction, member: string): Promise<void> {
     const status = statuses[action]
     if (status)
       this.#recorder?.record({ type: 'status', atMs: this.#recorder.nowMs(), process: member, status })

@@ -8,16 +8,16 @@ import { singleFaults } from '../../lib/faults/arbitraries.ts'
 import type { FaultEffect, FaultKind, Schedule } from '../../lib/faults/fault.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { type FaultFamily, kindsOf } from './families.ts'
-import type { Sequence } from './sequence-run.ts'
+import type { FaultSequence } from './sequence-run.ts'
 import { sequences as allSequences } from './sequences.ts'
 
 /** The times of a schedule count from the start of its phase. */
 export interface FaultPlan {
   readonly firstRound: Schedule
-  readonly sequences: readonly Sequence[]
+  readonly sequences: readonly FaultSequence[]
   readonly rest: Schedule
   /** The sequences that the chosen faults allow, but the time does not. */
-  readonly omitted: readonly Sequence[]
+  readonly omitted: readonly FaultSequence[]
 }
 
 /**

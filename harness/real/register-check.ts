@@ -5,12 +5,12 @@
 
 import type { ConsistencyCheck, StoreClients } from '../../cluster/observer/consistency-check.ts'
 import { numberMax, ScratchKeys } from '../../cluster/observer/scratch-keys.ts'
-import type { Verdict } from '../../cluster/dashboard/index.ts'
+import type { LiveVerdict } from '../../cluster/dashboard/index.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { checkLinearizable } from '../checkers/linearizable.ts'
 import { steps } from '../history/history.ts'
-import { Recorder } from '../history/recorder.ts'
+import { CallRecorder } from '../history/recorder.ts'
 import { StoreSession } from '../history/store-session.ts'
 
 const roundMs = 2_000
@@ -24,7 +24,7 @@ export class RegisterCheck implements ConsistencyCheck {
   readonly #clients: StoreClients
   readonly #keys: ScratchKeys
   #round = 0
-  #verdict: Verdict = { checked: 0, undecided: 0, violation: null }
+  #verdict: LiveVerdict = { checked: 0, undecided: 0, violation: null }
 
   constructor(platform: Pick<Platform, 'clock' | 'random'>, clients: StoreClients) {
     this.#platform = platform
@@ -32,14 +32,14 @@ export class RegisterCheck implements ConsistencyCheck {
     this.#keys = new ScratchKeys('registers', platform.clock.wallMs())
   }
 
-  get verdict(): Verdict {
+  get verdict(): LiveVerdict {
     return this.#verdict
   }
 
   /** Must not be called concurrently. */
   async runRound(signal: AbortSignal): Promise<void> {
     const prefix = `${this.#keys.keyOf(++this.#round)}/`
-    const recorder = new Recorder(this.#platform.clock)
+    const recorder = new CallRecorder(this.#platform.clock)
     const sessions = [...this.#clients.members].map(
       ([name, client]) => new StoreSession(client, { name, prefix }),
     )
@@ -61,7 +61,7 @@ export class RegisterCheck implements ConsistencyCheck {
     if (this.#round > 0) await this.#keys.sweep(this.#clients.store, numberMax)
   }
 
-  async #useRegister(recorder: Recorder, session: StoreSession, signal: AbortSignal): Promise<void> {
+  async #useRegister(recorder: CallRecorder, session: StoreSession, signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#platform
     const key = 'register'
     const endMs = clock.monotonicMs() + roundMs

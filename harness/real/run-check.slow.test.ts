@@ -7,12 +7,15 @@ import { verdictText } from '../report/run-text.ts'
 import { type CheckPlan, runCheck } from './run-check.ts'
 import { sequences } from './sequences.ts'
 import { withSimulatedMembers } from './simulated-members.fixture.ts'
-import type { Subject } from './subject.ts'
+import type { CheckSubject } from './subject.ts'
 
 const timeout = 300_000
 t.setTimeout(timeout)
 
-function check(plan: Partial<CheckPlan>, adapt?: (subject: Subject, platform: Platform) => Subject) {
+function check(
+  plan: Partial<CheckPlan>,
+  adapt?: (subject: CheckSubject, platform: Platform) => CheckSubject,
+) {
   return withSimulatedMembers({}, (platform, subject) =>
     runCheck(platform, adapt?.(subject, platform) ?? subject, {
       families: [],
@@ -29,7 +32,7 @@ function check(plan: Partial<CheckPlan>, adapt?: (subject: Subject, platform: Pl
   )
 }
 
-function reporting(change: Partial<MemberStatus>): (subject: Subject) => Subject {
+function reporting(change: Partial<MemberStatus>): (subject: CheckSubject) => CheckSubject {
   return (subject) => ({
     ...subject,
     connect: (member) => {
@@ -64,7 +67,7 @@ t.test(
       [reporting({ alarms: ['memberID:1 alarm:CORRUPT '] }), /histories or data differ/],
       [reporting({ role: 'leader' }), /were leaders in term/],
       [
-        (subject: Subject, { clock }: Platform) => ({
+        (subject: CheckSubject, { clock }: Platform) => ({
           ...subject,
           crashes: async () => (clock.monotonicMs() > 1_200 ? ['m1 exited'] : []),
         }),
@@ -104,7 +107,7 @@ t.test(
 )
 
 t.test('random faults are played although slow faults have used up the time', { timeout }, async (t) => {
-  const slow = (subject: Subject, { clock }: Platform): Subject => ({
+  const slow = (subject: CheckSubject, { clock }: Platform): CheckSubject => ({
     ...subject,
     act: (...args) => sleep(clock, 3_000).then(() => subject.act(...args)),
   })

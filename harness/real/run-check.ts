@@ -16,14 +16,14 @@ import { hasWritten, type History, isOk, type ReadMode, steps } from '../history
 import type { Run } from '../checkers/run.ts'
 import { StoreSession } from '../history/store-session.ts'
 import { allKeys } from '../history/traffic.ts'
-import { Workload } from '../history/workload.ts'
+import { StoreWorkload } from '../history/workload.ts'
 import type { Done } from '../report/progress.ts'
 import { type FaultFamily, kindsOf } from './families.ts'
 import { FaultPlayer } from './fault-player.ts'
 import { membersTarget } from './members-target.ts'
 import { planFaults } from './plan.ts'
 import { Sampler } from './sampler.ts'
-import type { Subject } from './subject.ts'
+import type { CheckSubject } from './subject.ts'
 
 export interface CheckPlan {
   readonly reads?: ReadMode
@@ -53,7 +53,11 @@ const iterationsMax = 150_000
 const logLinesMax = 40
 
 /** @throws CliError E_NOT_READY if some member does not follow a leader before the first fault */
-export async function runCheck(platform: CheckPlatform, subject: Subject, plan: CheckPlan): Promise<Run> {
+export async function runCheck(
+  platform: CheckPlatform,
+  subject: CheckSubject,
+  plan: CheckPlan,
+): Promise<Run> {
   const zeroMs = platform.clock.monotonicMs()
   const zeroWallMs = platform.clock.wallMs()
   const clock: Clock = { ...platform.clock, monotonicMs: () => platform.clock.monotonicMs() - zeroMs }
@@ -123,12 +127,17 @@ export async function runCheck(platform: CheckPlatform, subject: Subject, plan: 
 }
 
 /** Ends early once a violation is certain, so that the members' last log lines show the violation. */
-async function record({ clock, random }: CheckPlatform, subject: Subject, sampler: Sampler, plan: CheckPlan) {
+async function record(
+  { clock, random }: CheckPlatform,
+  subject: CheckSubject,
+  sampler: Sampler,
+  plan: CheckPlan,
+) {
   const { members, isShared } = subject
   const { clients, timeMs } = plan
   const prefix = `/skedia/check/${uuid(random).slice(0, 8)}/`
   const pauseMs = Math.max(15, ((clients + members.length) * timeMs) / iterationsMax)
-  const workload = new Workload({
+  const workload = new StoreWorkload({
     clock,
     random: seededRandom(BigInt(plan.seed)),
     members,
@@ -222,7 +231,7 @@ async function ticking<T>(clock: Clock, work: Promise<T>, onTick: () => void): P
 }
 
 async function removeKeys(
-  subject: Subject,
+  subject: CheckSubject,
   prefix: string,
   onWarning: CheckPlan['onWarning'],
 ): Promise<void> {

@@ -1,5 +1,5 @@
 /** The control plane of a cluster that `skedia up` runs. Its supervisor injects the faults. */
-import { type ApiClient, createApiClient } from '../../lib/client/index.ts'
+import { type ComponentClient, createApiClient } from '../../lib/client/index.ts'
 import { clusterPaths, portOf, processesOfKind } from '../../cluster/definition/cluster-file.ts'
 import { openStoreOf } from '../../cluster/state/store/open-store.ts'
 import type { ProgressOptions } from '../../lib/faults/progress/progress-probe.ts'
@@ -16,7 +16,7 @@ import { openWhole } from './running-cluster.ts'
 export interface ApiSubject {
   readonly title: string
   /** A client of the first apiserver, a client of the last, and one that fails over between all. */
-  readonly clients: readonly ApiClient[]
+  readonly clients: readonly ComponentClient[]
   readonly store: StoreClient
   readonly control: Pick<ControlClient, 'act' | 'status' | 'impair' | 'clear'>
   /** Whether the cluster has local machines, and can lose one. */

@@ -10,11 +10,11 @@ import { type Clock, sleep } from '../../lib/platform/clock.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import { createEtcdClient, createStoreClient } from '../../store/client/index.ts'
-import type { Subject } from './subject.ts'
+import type { CheckSubject } from './subject.ts'
 import { impairThrough } from '../../lib/faults/impairments/impairment.ts'
 
 /** @throws CliError if the cluster is not running, or a member is already killed, paused or isolated */
-export async function openRunningCluster(platform: Platform, found: FoundCluster): Promise<Subject> {
+export async function openRunningCluster(platform: Platform, found: FoundCluster): Promise<CheckSubject> {
   const { cluster, dir } = found
   const specs = processesOfKind(cluster, 'store')
   const { control, crashes } = await openWhole(platform, found, 'a check needs all members', ({ members }) =>

@@ -7,7 +7,7 @@ import { type Clock, sleep } from '../../lib/platform/clock.ts'
 import type { MemberStatus, StoreClient } from '../../store/client/index.ts'
 import type { Violation } from '../checkers/verdict.ts'
 import type { MemberSample } from '../checkers/run.ts'
-import type { Subject } from './subject.ts'
+import type { CheckSubject } from './subject.ts'
 
 const everyMs = 100
 const timeoutMs = 500
@@ -19,11 +19,11 @@ export class Sampler {
   readonly #leadersByTerm = new Map<number, string>()
   readonly #alarms = new Set<string>()
   readonly #clock: Clock
-  readonly #subject: Subject
+  readonly #subject: CheckSubject
   /** The status of each member that responded to its last poll. */
   readonly #statuses = new Map<string, MemberStatus>()
 
-  constructor(clock: Clock, subject: Subject) {
+  constructor(clock: Clock, subject: CheckSubject) {
     this.#clock = clock
     this.#subject = subject
   }

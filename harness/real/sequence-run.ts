@@ -4,12 +4,12 @@ import { Nemesis, type NemesisOptions } from '../../lib/faults/nemesis.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { sleep, type Timer } from '../../lib/platform/clock.ts'
 import { pick, type Random } from '../../lib/platform/random.ts'
-import type { Workload } from '../history/workload.ts'
+import type { StoreWorkload } from '../history/workload.ts'
 import { type FaultFamily, kindsOf } from './families.ts'
 import type { Sampler } from './sampler.ts'
-import { logLimits, type Subject } from './subject.ts'
+import { logLimits, type CheckSubject } from './subject.ts'
 
-export interface Sequence {
+export interface FaultSequence {
   readonly title: string
   /** The families that the sequence requires. It skips any other fault that the check does not include. */
   readonly needs: readonly FaultFamily[]
@@ -25,9 +25,9 @@ export interface Roles {
 
 export interface SequenceParts extends Omit<NemesisOptions, 'onError'> {
   readonly random: Random
-  readonly subject: Subject
+  readonly subject: CheckSubject
   readonly sampler: Sampler
-  readonly workload: Workload
+  readonly workload: StoreWorkload
   readonly families: readonly FaultFamily[]
   readonly onWait?: (wanted: string) => void
 }
@@ -70,7 +70,7 @@ export class SequenceRun {
    * @returns why the sequence did not finish, if it did not
    * @throws the error of a fault that could not be injected or removed
    */
-  async play(sequence: Sequence): Promise<string | undefined> {
+  async play(sequence: FaultSequence): Promise<string | undefined> {
     try {
       await sequence.play(this, await this.#untilWhole())
       return undefined

@@ -4,9 +4,9 @@
  * in parentheses are sections of the Raft paper.
  */
 import type { UntimedFault } from '../../lib/faults/fault.ts'
-import type { Roles, Sequence, SequenceRun } from './sequence-run.ts'
+import type { Roles, FaultSequence, SequenceRun } from './sequence-run.ts'
 
-export const sequences: readonly Sequence[] = [
+export const sequences: readonly FaultSequence[] = [
   { title: 'all members lose power just after a write', needs: ['power-cut'], play: cutAllPower },
   {
     title: 'a member lags, gets reads and a write, and campaigns when its leader is lost',

@@ -1,4 +1,4 @@
-/** A `Subject` in virtual time. Its members get their faults through the fault port, as real ones do. */
+/** A `CheckSubject` in virtual time. Its members get their faults through the fault port, as real ones do. */
 import { FaultPort } from '../../lib/faults/impairments/fault-port.ts'
 import { memberFaults } from '../../lib/faults/active/member-faults.ts'
 import { impairThrough } from '../../lib/faults/impairments/impairment.ts'
@@ -8,12 +8,12 @@ import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { createEtcdClient, createStoreClient } from '../../store/client/index.ts'
 import { MemoryBackendHost, startStoreMember } from '../../store/index.ts'
 import { Slot } from '../sim/run/slot.ts'
-import { logLimits, type Subject } from './subject.ts'
+import { logLimits, type CheckSubject } from './subject.ts'
 
 /** @throws if a member fails an assertion */
 export async function withSimulatedMembers<T>(
   { seed = 1, count = 3, busyLoops = 0 },
-  use: (platform: Platform, subject: Subject) => Promise<T>,
+  use: (platform: Platform, subject: CheckSubject) => Promise<T>,
 ): Promise<T> {
   const world = new SimWorld(BigInt(seed))
   const { platform } = world.startProcess({ name: 'check', machine: world.machine('check') })
@@ -27,7 +27,7 @@ export async function withSimulatedMembers<T>(
   throw new Error(world.violations[0]?.message ?? 'the check did not end')
 }
 
-function startMembers(world: SimWorld, platform: Platform, members: readonly string[]): Subject {
+function startMembers(world: SimWorld, platform: Platform, members: readonly string[]): CheckSubject {
   const { clock } = platform
   const ports = new Map<string, FaultPort>()
   const undos = new Map<string, (() => void) | undefined>()

@@ -1,10 +1,10 @@
 /** One cluster of store members, Skedia's or etcd's, as child processes, for tests, benchmarks and checks. */
 import type { ChildProcess } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import type { Action } from '../../lib/faults/actions.ts'
+import type { ProcessAction } from '../../lib/faults/actions.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { type Address, formatAddress } from '../../lib/platform/network.ts'
-import { end, start, untilListening } from './children.ts'
+import { end, startChild, untilListening } from './children.ts'
 
 const faultPortTimeoutMs = 5_000
 
@@ -53,7 +53,7 @@ export interface MemberStart {
   readonly flags?: readonly string[]
 }
 
-export class StoreCluster {
+export class RealStoreCluster {
   readonly dir: string
   readonly #options: StoreClusterOptions
   readonly #children = new Map<number, ChildProcess>()
@@ -169,14 +169,14 @@ export class StoreCluster {
       ...flags,
       ...(how.flags ?? []),
     ]
-    const child = start({ path, args, env, name, directory: this.dir, isDetached })
+    const child = startChild({ path, args, env, name, directory: this.dir, isDetached })
     this.#children.set(index, child)
     this.#starts.set(index, how)
     return child
   }
 
-  /** Begins or ends a fault of the member `name`. `start` reuses the member's last options. */
-  async act(action: Action, name: string): Promise<void> {
+  /** Begins or ends a fault of the member `name`. `startChild` reuses the member's last options. */
+  async act(action: ProcessAction, name: string): Promise<void> {
     const index = Number(name.slice(1)) - 1
     if (action === 'kill' || action === 'power-off') await this.stop(index, 'SIGKILL')
     else if (action === 'start') this.spawn(index, this.#starts.get(index))

@@ -1,5 +1,5 @@
 /** The interface of the store under test. */
-import type { Actor } from '../../lib/faults/actions.ts'
+import type { FaultActor } from '../../lib/faults/actions.ts'
 import type { Impairment } from '../../lib/faults/impairments/impairment.ts'
 import type { Undo } from '../../lib/faults/target.ts'
 import type { StoreClient } from '../../store/client/index.ts'
@@ -7,7 +7,7 @@ import type { StoreClient } from '../../store/client/index.ts'
 /** The Raft log is kept so short that a member often needs a snapshot after a fault. */
 export const logLimits = { snapshotEntries: 60, catchUpEntries: 40 }
 
-export interface Subject extends Actor {
+export interface CheckSubject extends FaultActor {
   readonly title: string
   readonly members: readonly string[]
   /** Whether other clients use the store. If so, the check deletes its own keys at the end. */

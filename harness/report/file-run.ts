@@ -3,15 +3,21 @@
  */
 import { defined } from '../../lib/platform/assert.ts'
 import { propertiesOf } from '../../lib/platform/narrowing.ts'
-import type { Call } from '../../lib/trace/trace.ts'
+import type { TracedCall } from '../../lib/trace/trace.ts'
 import { counted } from '../../lib/trace/wording.ts'
 import { isFromCatalog, shown, verdictOfModel } from '../checkers/check-model.ts'
 import type { AnyModel, CatalogModel } from '../checkers/models/model.ts'
 import type { Run } from '../checkers/run.ts'
-import { blankRun, checkUserHistory, type HistoryOptions, isWriteOf } from '../checkers/user-run.ts'
+import { blankRun, checkUserHistory, type HistoryCheckOptions, isWriteOf } from '../checkers/user-run.ts'
 import { type Verdict, verdictOf } from '../checkers/verdict.ts'
 import type { HistoryFile } from '../history/history-file.ts'
-import { isAbsent, linesOf, type ModelOperation, nameOf, shortText } from '../history/model-operation.ts'
+import {
+  isAbsent,
+  linesOf,
+  type ModelOperation,
+  operationNameOf,
+  shortText,
+} from '../history/model-operation.ts'
 
 type Operation = ModelOperation<unknown, unknown>
 
@@ -63,7 +69,7 @@ export function runOfUnreadFile(reason: string): Run {
  */
 export function runOfFile(
   file: HistoryFile,
-  options: HistoryOptions & { readonly model: AnyModel },
+  options: HistoryCheckOptions & { readonly model: AnyModel },
 ): { readonly run: Run; readonly verdict: Verdict } {
   const { operations, failed, nemesis } = file
   const found = shown(checkUserHistory(operations, options).found)
@@ -101,7 +107,7 @@ export function runOfFile(
   return { run, verdict }
 }
 
-function countsOf({ operations, failed }: HistoryFile): Record<Call['outcome'], number> {
+function countsOf({ operations, failed }: HistoryFile): Record<TracedCall['outcome'], number> {
   const unknown = operations.reduce((count, { returnMs }) => count + Number(isAbsent(returnMs)), 0)
   return { ok: operations.length - unknown, failed: failed.length, unknown }
 }
@@ -124,7 +130,7 @@ function idsToShow(all: readonly Operation[], conflict: readonly number[]): numb
   return [...ids].sort((a, b) => a - b)
 }
 
-function callOf(operation: Operation, id: number, hasFailed: boolean, model: AnyModel): Call {
+function callOf(operation: Operation, id: number, hasFailed: boolean, model: AnyModel): TracedCall {
   const { client, output, callMs, returnMs } = operation
   const input = (isFromCatalog(model) && operation.restatedInput) || operation.input
   const key = isAbsent(operation.key) ? undefined : String(operation.key)
@@ -137,7 +143,7 @@ function callOf(operation: Operation, id: number, hasFailed: boolean, model: Any
   const isEcho = output === undefined || (isWrite && shortText(output) === shortText(fields.value))
   const response = outcome !== 'ok' || isEcho ? outcome : shortText(output)
   return {
-    name: nameOf(operation, id),
+    name: operationNameOf(operation, id),
     client: /^\d+$/.test(`${client}`) ? `process ${client}` : String(client ?? '') || 'client',
     key,
     callMs,

@@ -1,12 +1,12 @@
 import t from 'tap'
-import { get, put, Script } from '../checkers/scripted-history.fixture.ts'
+import { get, put, ScriptedHistory } from '../checkers/scripted-history.fixture.ts'
 import { steps } from '../history/history.ts'
 import { jepsenHistory } from './jepsen-history.ts'
 
 t.test(
   'a history becomes transactions of reads and writes, and an unknown write ends its process',
   async (t) => {
-    const { operations } = new Script()
+    const { operations } = new ScriptedHistory()
       .run(put('k/a', '1'))
       .run(put('k/b', '2'), { observed: 'unknown' })
       .run(put('k/b', '3'), { observed: 'failed', isLost: true })

@@ -5,14 +5,14 @@
  */
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { partitionsOf } from '../checkers/partition.ts'
-import { keysIn } from '../checkers/sorted.ts'
+import { selectedKeys } from '../checkers/sorted.ts'
 import {
   branchOf,
-  type Entry,
+  type KeyEntry,
   isOk,
   type OkOperation,
-  type Operation,
-  type Step,
+  type HistoryOperation,
+  type TransactionStep,
 } from '../history/history.ts'
 
 type Micro = readonly [kind: 'r' | 'w', key: string, value: string | undefined]
@@ -25,7 +25,7 @@ interface Line {
 }
 
 /** Has what `linearizable` checks: no failed request, and no unknown one that cannot have mattered. */
-export function jepsenHistory(operations: readonly Operation[]): string {
+export function jepsenHistory(operations: readonly HistoryOperation[]): string {
   const lines = partitionsOf(operations).flatMap(({ keys, completed, possible }) => [
     ...completed.flatMap((operation) => linesOf(operation, observedBy(operation, keys))),
     // Which branch of a guarded write ran is unknown, and so is which keys of a lease it still had.
@@ -56,7 +56,7 @@ export function jepsenHistory(operations: readonly Operation[]): string {
   return text.join('')
 }
 
-function linesOf(operation: Operation, value: readonly Micro[]): readonly Line[] {
+function linesOf(operation: HistoryOperation, value: readonly Micro[]): readonly Line[] {
   const asked = value.map(([kind, key, found]): Micro => [kind, key, kind === 'w' ? found : undefined])
   return [
     { atMs: operation.callMs, type: 'invoke', operation, value: asked },
@@ -84,15 +84,19 @@ function observedBy({ request, outcome }: OkOperation, keys: readonly string[]):
   return [...guards, ...effects]
 }
 
-function readsOf(step: Step, found: readonly Entry[] | undefined, keys: readonly string[]): readonly Micro[] {
+function readsOf(
+  step: TransactionStep,
+  found: readonly KeyEntry[] | undefined,
+  keys: readonly string[],
+): readonly Micro[] {
   if (!found || (step.type === 'put' && step.isBlind)) return []
   const lastKey = step.type === 'get' && found.length === step.limit ? found.at(-1)?.key : undefined
-  return [...keysIn(keys, step)]
+  return [...selectedKeys(keys, step)]
     .filter((key) => lastKey === undefined || key <= lastKey)
     .map((key) => ['r', key, found.find((entry) => entry.key === key)?.value])
 }
 
-function writesOf(step: Step, keys: readonly string[]): readonly Micro[] {
+function writesOf(step: TransactionStep, keys: readonly string[]): readonly Micro[] {
   if (step.type === 'put') return [['w', step.key, step.value]]
-  return step.type === 'delete' ? [...keysIn(keys, step)].map((key) => ['w', key, undefined]) : []
+  return step.type === 'delete' ? [...selectedKeys(keys, step)].map((key) => ['w', key, undefined]) : []
 }

@@ -1,9 +1,9 @@
 /** Describes the changes of API objects for a trace, and finds those that a violation concerns. */
 import { fieldOf, isArray, isObject, valueAt } from '../../lib/api/meta/json.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { FieldChange, ObjectEvent } from '../../lib/trace/events.ts'
-import { type Change, involvedObjects, partsOf } from '../../lib/trace/objects.ts'
-import type { Finding } from '../../lib/trace/trace.ts'
+import type { FieldChange, ObjectChangeEvent } from '../../lib/trace/events.ts'
+import { type TracedChange, involvedObjects, splitObjectName } from '../../lib/trace/objects.ts'
+import type { TraceFinding } from '../../lib/trace/trace.ts'
 import { clipped } from '../../lib/trace/wording.ts'
 import type { Violation } from '../checkers/verdict.ts'
 
@@ -23,7 +23,7 @@ export function differenceOf(
   kind: string,
   before: unknown,
   after: unknown,
-): Pick<ObjectEvent, 'verb' | 'fields'> {
+): Pick<ObjectChangeEvent, 'verb' | 'fields'> {
   if (after === undefined) return { verb: 'removes', fields: [] }
   const old = new Map(leavesOf(before, ''))
   const now = new Map(leavesOf(after, ''))
@@ -95,18 +95,18 @@ export function isResourceOf(kind: string, resource: string): boolean {
  */
 export function objectsOf(
   { message, atMs, revision }: Pick<Violation, 'message' | 'atMs' | 'revision'>,
-  changes: readonly Change[],
-): Pick<Finding, 'objects' | 'revision'> {
+  changes: readonly TracedChange[],
+): Pick<TraceFinding, 'objects' | 'revision'> {
   const words = message.split(/[^\w.-]+/)
   const mentioned = [...new Set(changes.map(({ process }) => process))].filter((object) => {
-    const { namespace, name } = partsOf(object)
+    const { namespace, name } = splitObjectName(object)
     return words.includes(name) && (!namespace || words.includes(namespace))
   })
   const subjects = mentioned.filter((object) => {
-    const { kind } = partsOf(object)
+    const { kind } = splitObjectName(object)
     return words.some((word) => word === kind || (word !== 'namespaces' && isResourceOf(kind, word)))
   })
-  const named = [...subjects, ...mentioned.filter((object) => partsOf(object).kind !== 'Namespace')]
+  const named = [...subjects, ...mentioned.filter((object) => splitObjectName(object).kind !== 'Namespace')]
   return {
     objects: involvedObjects(changes, named),
     revision:

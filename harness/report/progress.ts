@@ -13,7 +13,7 @@ export interface Done {
   readonly waitingFor?: string | undefined
 }
 
-export class Progress {
+export class ProgressLine {
   readonly #clock: Clock
   readonly #output: Output
   readonly #eraseLine: string

@@ -12,14 +12,14 @@ import { verdictOf } from '../checkers/verdict.ts'
 import { mayWrite } from '../history/history.ts'
 import type { Run } from '../checkers/run.ts'
 import { runWith } from '../../test/planted/hunt.ts'
-import type { Item } from '../sim/search/batch.ts'
-import { scenarioOf } from '../sim/index.ts'
+import type { BatchItem } from '../sim/search/batch.ts'
+import { generateScenario } from '../sim/index.ts'
 import { startCluster, testController } from '../../cli/exports/index.ts'
 import { deploy, keep, recorder, simulate } from '../../cli/exports/testing.ts'
 import { bugs } from '../../test/planted/bugs.ts'
 import { knownBugs } from '../controller-test/known-bugs/catalog.fixture.ts'
 import { searchOptionsOf } from '../controller-test/known-bugs/known-bug.fixture.ts'
-import { reportPage } from '../controller-test/report-trace.ts'
+import { controllerReportPage } from '../controller-test/report-trace.ts'
 import { controllersLayer } from '../sim/layers/controllers/layer.ts'
 import { writeRun } from './run-directory.ts'
 import { markupValue, staleRun } from './stale-run.fixture.ts'
@@ -41,7 +41,7 @@ async function open(name: string, run: Run): Promise<string> {
 
 const seeds = Array.from({ length: 200 }, (_, index) => ({ layer: 'raft', seed: `${index + 1}` }))
 
-async function openPlanted(name: string, items: readonly Item[] = seeds): Promise<void> {
+async function openPlanted(name: string, items: readonly BatchItem[] = seeds): Promise<void> {
   const patch = defined(
     bugs.find((bug) => bug.name === name),
     name,
@@ -114,7 +114,7 @@ t.test('the page of a read without a quorum shows who confirmed it', { timeout }
   await openPlanted(
     'one-follower-confirms-a-read',
     [1n, 2n, 3n, 4n].map((seed) => ({
-      scenario: scenarioOf('store', seed, { members: 5, hasSmallLimits: false, schedule }),
+      scenario: generateScenario('store', seed, { members: 5, hasSmallLimits: false, schedule }),
     })),
   )
   t.match(
@@ -321,7 +321,7 @@ t.test("the page of a user's controller shows the stale view behind a deletion",
   const report = await testController({ ...searchOptionsOf(bug, true), only })
   createNodeFiles().write(
     `${runs}/report.html`,
-    reportPage('operator', report, () => 'replay'),
+    controllerReportPage('operator', report, () => 'replay'),
   )
   await page.goto(`file://${runs}/report.html`)
   t.match(

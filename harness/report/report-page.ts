@@ -2,8 +2,8 @@
 import { fieldOf } from '../../lib/api/meta/json.ts'
 import { html } from '../../lib/platform/encoding/markup.ts'
 import page from '../../lib/trace/browser/report.html' with { type: 'text' }
-import { encodeReport, type Report, type Trace } from '../../lib/trace/trace.ts'
-import { byName, moment } from '../../lib/trace/wording.ts'
+import { encodeReport, type TraceReport, type Trace } from '../../lib/trace/trace.ts'
+import { byNaturalOrder, moment } from '../../lib/trace/wording.ts'
 import type { Run } from '../checkers/run.ts'
 import {
   clientTable,
@@ -11,7 +11,7 @@ import {
   crashLines,
   headlineOf,
   isViolatedBeforeFaults,
-  summaryOf,
+  runSummaryOf,
   verdictText,
 } from './run-text.ts'
 import { linearizationOf, stepsText, traceOf } from './run-trace.ts'
@@ -25,14 +25,14 @@ const raftSetting =
 /** A viewer that runs no scripts gets this many lines of steps as text. */
 const textLinesMax = 300
 
-export function reportPage(run: Run, replayCommand: string): string {
+export function runReportPage(run: Run, replayCommand: string): string {
   const { title, command, verdict, log, misses = [] } = run
   const trace = { ...traceOf(run), linearization: linearizationOf(run) }
-  const report: Report = {
+  const report: TraceReport = {
     result: verdict.result,
     headline: headlineOf(run),
     title,
-    summary: summaryOf(run),
+    summary: runSummaryOf(run),
     commands: [replayCommand, command],
     warnings: [
       ...verdict.doubts,
@@ -57,16 +57,16 @@ export function reportPage(run: Run, replayCommand: string): string {
 }
 
 /** `text` is for a viewer that runs no scripts. */
-export function pageOf(report: Report, text: string): string {
+export function pageOf(report: TraceReport, text: string): string {
   return page.replace(/\/\* (data|text) \*\//g, (_, part) =>
     part === 'data' ? encodeReport(report) : html`${text}`.markup,
   )
 }
 
 /** An appendix for each pod or controller that has printed something. */
-export function logsOf({ events }: Trace): Report['appendices'] {
+export function logsOf({ events }: Trace): TraceReport['appendices'] {
   const logs: Record<string, string[]> = {}
   for (const { process, atMs, text } of events.filter((event) => event.type === 'log'))
     (logs[`The log of ${process}`] ??= []).push(`${moment(atMs, 3)}  ${text}`)
-  return Object.fromEntries(Object.entries(logs).sort(([a], [b]) => byName(a, b)))
+  return Object.fromEntries(Object.entries(logs).sort(([a], [b]) => byNaturalOrder(a, b)))
 }

@@ -2,7 +2,7 @@
 import { invariants } from '../checkers/invariants/catalog.ts'
 
 /** The title of a violation. The checker's name `linearizable` would claim the opposite of what happened. */
-export function titleOf(checker: string): string {
+export function violationTitleOf(checker: string): string {
   return checker === 'linearizable' ? 'not linearizable' : checker
 }
 

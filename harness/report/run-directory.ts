@@ -15,7 +15,7 @@ import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import { judgedOperations } from '../checkers/serializable-reads.ts'
 import type { Run } from '../checkers/run.ts'
 import { jepsenHistory } from './jepsen-history.ts'
-import { reportPage } from './report-page.ts'
+import { runReportPage } from './report-page.ts'
 import { operationShape, runShape, type Shape, traceShape, watchShape } from './run-shape.ts'
 import { verdictText } from './run-text.ts'
 import { stepsText } from './run-trace.ts'
@@ -51,7 +51,7 @@ export function writeRun(files: Files, runsDir: string, name: string, whole: Run
     `${directory}/run.json`,
     `${JSON.stringify({ format, hasDetails: true, counts, ...run, history }, undefined, 1)}\n`,
   )
-  files.write(`${directory}/report.html`, reportPage(whole, `skedia replay ${quoted(directory)}`))
+  files.write(`${directory}/report.html`, runReportPage(whole, `skedia replay ${quoted(directory)}`))
   files.symlink(name, `${runsDir}/latest`)
   return directory
 }

@@ -1,15 +1,15 @@
 /** Formats a run as text, for the terminal and the report. */
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { describeLoss, lossesOf } from '../../lib/trace/losses.ts'
-import { counted, duration, listed, moment } from '../../lib/trace/wording.ts'
+import { counted, describeDuration, listed, moment } from '../../lib/trace/wording.ts'
 import type { ContainerCrash, TestedRevision } from '../checkers/application-record.ts'
 import { periods } from '../checkers/coverage.ts'
 import type { Verdict } from '../checkers/verdict.ts'
-import { callOf, describeOperation } from '../history/describe.ts'
-import type { History, Operation, Outcome } from '../history/history.ts'
+import { storeCallOf, describeOperation } from '../history/describe.ts'
+import type { History, HistoryOperation, HistoryOutcome } from '../history/history.ts'
 import type { Run } from '../checkers/run.ts'
 import type { Injection } from '../../lib/faults/fault.ts'
-import { titleOf } from './rules.ts'
+import { violationTitleOf } from './rules.ts'
 import { causeLines, stepsSummary, stepTable } from './step-text.ts'
 
 const lossesPerClientMax = 3
@@ -84,14 +84,14 @@ export function countOutcomes({
   history,
   calls = [],
   omittedCalls,
-}: Run): Readonly<Record<Outcome['type'], number>> {
+}: Run): Readonly<Record<HistoryOutcome['type'], number>> {
   const counts = { ok: 0, failed: 0, unknown: 0, ...omittedCalls }
   for (const { outcome } of history.operations) counts[outcome.type] += 1
   for (const { outcome } of calls) counts[outcome] += 1
   return counts
 }
 
-export function summaryOf(run: Run): string {
+export function runSummaryOf(run: Run): string {
   if (run.application?.steps) return stepsSummary(run, run.application.steps)
   const { history, strikes, requests, checkOptions } = run
   const { ok, failed, unknown } = requests ?? countOutcomes(run)
@@ -110,11 +110,11 @@ export function summaryOf(run: Run): string {
 /** `isolate m2 (leader, direction both) for 1200 ms: 41 frames lost` */
 export function describeInjection(injection: Injection): string {
   const { startMs, endMs, evidence = 'no effect was seen' } = injection
-  return `${describeFault(injection)} for ${Math.round(endMs - startMs)} ms: ${evidence}`
+  return `${describeInjectedFault(injection)} for ${Math.round(endMs - startMs)} ms: ${evidence}`
 }
 
 /** `isolate m2 (leader, direction both)` */
-export function describeFault({ fault, targets: hit }: Injection): string {
+export function describeInjectedFault({ fault, targets: hit }: Injection): string {
   const targets = hit.map((name) => name.replace(/^pod\/default\//, 'pod/'))
   const { kind, target, atMs: _atMs, durationMs: _durationMs, ...rest } = fault
   const details = [
@@ -140,7 +140,7 @@ export function findingsText(
   const found = violations.flatMap(({ atMs, checker, message, stack, operations: ids }) => [
     timedLine(
       atMs,
-      `${titleOf(checker)}: ${checker === 'recovery' ? message.replaceAll('\n', `\n${indent}`) : message}`,
+      `${violationTitleOf(checker)}: ${checker === 'recovery' ? message.replaceAll('\n', `\n${indent}`) : message}`,
     ),
     ...(stack?.match(/(?<=^ +)at .*/gm) ?? []).map((frame) => `${indent}${frame}\n`),
     ...(checker === 'lost-writes' ? lossLines : operationLines)(operations, ids).map(
@@ -150,15 +150,15 @@ export function findingsText(
   return [...found, ...doubts.map((doubt) => `   ? ${doubt}\n`)].join('')
 }
 
-function operationLines(operations: readonly Operation[], ids: readonly number[]): readonly string[] {
+function operationLines(operations: readonly HistoryOperation[], ids: readonly number[]): readonly string[] {
   return ids
     .map((id) => operations[id])
     .filter(isDefined)
     .map((each) => `${seconds(each.callMs)} to ${seconds(each.returnMs)}  ${describeOperation(each)}`)
 }
 
-function lossLines(operations: readonly Operation[], ids: readonly number[]): readonly string[] {
-  const losses = lossesOf(operations.map(callOf), ids)
+function lossLines(operations: readonly HistoryOperation[], ids: readonly number[]): readonly string[] {
+  const losses = lossesOf(operations.map(storeCallOf), ids)
   return [...new Set(losses.map(({ client }) => client))].flatMap((client) => {
     const own = losses.filter((loss) => loss.client === client)
     const rest = own.splice(lossesPerClientMax).flatMap(({ calls }) => calls)
@@ -235,12 +235,12 @@ function applicationNotes({
       one.endMs === runEndMs
         ? ['still active']
         : [...new Set(seen)].filter((fact) => fact && fact !== 'applied')
-    return `${describeFault(one)}${lastedMs > 0 ? ` for ${lastedMs} ms` : ''}${facts.length > 0 ? `: ${facts.join('; ')}` : ''}`
+    return `${describeInjectedFault(one)}${lastedMs > 0 ? ` for ${lastedMs} ms` : ''}${facts.length > 0 ? `: ${facts.join('; ')}` : ''}`
   }
   return [
     ...(application?.revisions ?? []).map(describeRevision),
     ...strikes.map((one) => `Fault at ${moment(one.startMs, 1)}: ${describe(one)}.`),
-    `The longest time without a successful write was ${duration(endMs - startMs)}, from ${moment(startMs, 1)}.`,
+    `The longest time without a successful write was ${describeDuration(endMs - startMs)}, from ${moment(startMs, 1)}.`,
     ...(limits.length > 0 ? [`This run cannot reveal ${limits.join(', or ')}.`] : []),
   ]
 }
@@ -293,5 +293,5 @@ export function missesText({ misses = [] }: Run): string {
 
 /** The verdict of a run, with what the run has tested. */
 export function verdictText(run: Run): string {
-  return ` ${headlineOf(run)}\n${detailsText(run)}   ${summaryOf(run)}\n${missesText(run)}`
+  return ` ${headlineOf(run)}\n${detailsText(run)}   ${runSummaryOf(run)}\n${missesText(run)}`
 }

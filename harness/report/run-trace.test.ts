@@ -5,7 +5,7 @@ import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { arrowsOf } from '../../lib/trace/arrows.ts'
 import { failoversOf } from '../../lib/trace/failovers.ts'
 import { pointsOf } from '../../lib/trace/points.ts'
-import { stepsOf } from '../../lib/trace/steps.ts'
+import { traceStepsOf } from '../../lib/trace/steps.ts'
 import { decodeReport } from '../../lib/trace/trace.ts'
 import { layerNamed } from '../sim/layers/catalog.ts'
 import { keep, linearizable, type Model, simulate, type TaskContext } from '../../cli/exports/testing.ts'
@@ -25,7 +25,7 @@ t.test('recording changes no run, and no step of a correct member is blamed', as
     const { run, traceHash } = await layer.run(scenario, { isRecorded: true })
     t.equal(traceHash, (await layer.run(scenario, {})).traceHash)
     t.same(
-      stepsOf(traceOf(run))
+      traceStepsOf(traceOf(run))
         .filter(({ tone, text }) => tone === 'bad' || /undefined|NaN/.test(text))
         .map(({ text }) => text),
       [],

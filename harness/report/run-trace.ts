@@ -8,17 +8,17 @@ import type { TraceEvent } from '../../lib/trace/events.ts'
 import { changesIn } from '../../lib/trace/objects.ts'
 import { messageLabel } from '../../lib/trace/raft-sentences.ts'
 import { logEvidenceOf } from '../../lib/trace/log-evidence.ts'
-import { type Step, stepsOf } from '../../lib/trace/steps.ts'
-import type { Call, FaultSpan, Finding, Linearization, Trace } from '../../lib/trace/trace.ts'
-import { byName, listed } from '../../lib/trace/wording.ts'
+import { type TraceStep, traceStepsOf } from '../../lib/trace/steps.ts'
+import type { TracedCall, FaultSpan, TraceFinding, Linearization, Trace } from '../../lib/trace/trace.ts'
+import { byNaturalOrder, listed } from '../../lib/trace/wording.ts'
 import { longestOrder } from '../checkers/longest-order.ts'
 import { judgedOperations } from '../checkers/serializable-reads.ts'
 import type { Violation } from '../checkers/verdict.ts'
-import { callOf } from '../history/describe.ts'
+import { storeCallOf } from '../history/describe.ts'
 import type { Run } from '../checkers/run.ts'
 import { objectsOf } from './object-events.ts'
-import { ruleOf, titleOf } from './rules.ts'
-import { describeFault, describeInjection, timedLine } from './run-text.ts'
+import { ruleOf, violationTitleOf } from './rules.ts'
+import { describeInjectedFault, describeInjection, timedLine } from './run-text.ts'
 
 /** The trace has no linearization, because finding one takes a search. */
 export function traceOf(run: Run): Trace {
@@ -37,7 +37,7 @@ export function traceOf(run: Run): Trace {
         : { ...sample, type: 'sample', process: member },
     )
     .filter(isDefined)
-  const calls = [...run.history.operations.map(callOf), ...(run.calls ?? [])]
+  const calls = [...run.history.operations.map(storeCallOf), ...(run.calls ?? [])]
   return {
     events: [...events, ...samples].sort((a, b) => a.atMs - b.atMs),
     complete,
@@ -67,7 +67,7 @@ export function stepsText(run: Run, scope: 'all' | 'conflicting'): string {
   const trace = traceOf(run)
   const named = new Set(trace.findings.flatMap(({ calls }) => calls))
   const isTelling = run.application && scope === 'conflicting' ? tellingStepsOf(trace) : () => true
-  return stepsOf(trace)
+  return traceStepsOf(trace)
     .filter(isTelling)
     .filter(({ isRoutine, call }) => (call === undefined ? !isRoutine : scope === 'all' || named.has(call)))
     .map(({ atMs, tone, lane, text }) =>
@@ -80,7 +80,7 @@ export function stepsText(run: Run, scope: 'all' | 'conflicting'): string {
 }
 
 /** An application's steps leave out its start, and the lines of its logs that the verdict's box omits too. */
-function tellingStepsOf(trace: Trace): (step: Step) => boolean {
+function tellingStepsOf(trace: Trace): (step: TraceStep) => boolean {
   const faultMs = Math.min(...trace.faults.map(({ startMs }) => startMs))
   const lines = new Set<unknown>(
     logEvidenceOf(trace).flatMap(({ firstError, chosen }) =>
@@ -118,7 +118,7 @@ export function messagesOf({
 function spanOf(injection: Injection, { record, endMs: runEndMs, scenario, verdict }: Run): FaultSpan {
   const { fault, targets, startMs, endMs } = injection
   const isActive = endMs === runEndMs
-  const timed = `${describeFault(injection)}${isActive ? '' : ` for ${Math.round(endMs - startMs)} ms`}`
+  const timed = `${describeInjectedFault(injection)}${isActive ? '' : ` for ${Math.round(endMs - startMs)} ms`}`
   // A simulation has no evidence beyond the injection, and an application's run has its evidence in notes.
   const hasEvidence = !isActive && scenario === undefined && verdict.coverage === undefined
   return {
@@ -145,7 +145,7 @@ function sidesOf(
 ): string {
   if (fault.kind !== 'partition' || target === undefined || other) return ''
   const turns = events.filter((event) => event.type === 'raft')
-  const members = [...new Set(turns.map(({ process }) => process))].sort(byName)
+  const members = [...new Set(turns.map(({ process }) => process))].sort(byNaturalOrder)
   const earlier = turns.filter(({ atMs }) => atMs <= startMs)
   if (earlier.length === 0 || earlier.some(({ state }) => state.voters.length !== members.length)) return ''
   const far = linksOf({ ...fault, target }, { members, hosts: members })
@@ -156,14 +156,14 @@ function sidesOf(
 
 function findingOf(
   { atMs, checker, message, stack, operations, lacking, component, entries = [] }: Violation,
-  calls: readonly Call[],
-): Finding {
+  calls: readonly TracedCall[],
+): TraceFinding {
   // A task's error names no operation, so suspect the task's operations that did not succeed, and its last.
   const own = checker === 'client' ? [...calls.keys()].filter((id) => calls[id]?.client === 'task') : []
   const suspects = own.filter((id) => calls[id]?.outcome !== 'ok' || id === own.at(-1)).slice(-5)
   return {
     atMs,
-    title: titleOf(checker),
+    title: violationTitleOf(checker),
     message,
     rule: ruleOf(checker, component),
     stack,

@@ -1,13 +1,13 @@
 /** A run in which a deposed leader serves one stale read. */
 import { checkHistory } from '../checkers/check-history.ts'
-import { get, put, Script } from '../checkers/scripted-history.fixture.ts'
+import { get, put, ScriptedHistory } from '../checkers/scripted-history.fixture.ts'
 import type { Run } from '../checkers/run.ts'
 
 /** The value that the read misses, and a line of the log. */
 export const markupValue = '</script></title><img src=x>$&'
 
 export function staleRun(): Run {
-  const script = new Script()
+  const script = new ScriptedHistory()
   for (let turn = 0; turn < 50; turn += 1)
     script.run(put('r/1', `v${turn}`), { client: `c${turn % 3}` }).run(get('r/1'), { client: 'c4@m1' })
   const history = script

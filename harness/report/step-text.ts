@@ -1,6 +1,6 @@
 /** Formats the steps of an application's test, for the terminal and for the page. */
 import type { StepCause, StepChart } from '../../lib/trace/step-chart.ts'
-import { byName, counted, duration } from '../../lib/trace/wording.ts'
+import { byNaturalOrder, counted, describeDuration } from '../../lib/trace/wording.ts'
 import type { Run } from '../checkers/run.ts'
 import { causesOf } from '../checkers/steps/step-causes.ts'
 import type { StepsRecord } from '../checkers/steps/step-record.ts'
@@ -36,8 +36,9 @@ export function stepsSummary(run: Run, { endpointLagMs }: StepsRecord): string {
   const steps = results.slice(1)
   const heldCount = steps.filter(({ result }) => result === 'held').length
   const starvedMs = results.reduce((sum, one) => sum + one.starvedMs, 0)
-  const starvation = starvedMs > 0 ? `starved of CPU for ${duration(starvedMs)}` : 'never starved of CPU'
-  return `${heldCount} of ${counted(steps.length, 'step')} held · endpoint lag ${duration(endpointLagMs)} · ${starvation}`
+  const starvation =
+    starvedMs > 0 ? `starved of CPU for ${describeDuration(starvedMs)}` : 'never starved of CPU'
+  return `${heldCount} of ${counted(steps.length, 'step')} held · endpoint lag ${describeDuration(endpointLagMs)} · ${starvation}`
 }
 
 /** A row of headings, and one for each step. */
@@ -45,10 +46,10 @@ export function stepTable(run: Run): readonly (readonly string[])[] {
   const hasWrites = run.application?.steps?.clients !== 'http'
   const rows = reportedSteps(run).map(({ step, result, requestCount, failures, outageMs, lost }, index) => [
     `${marks[result]} ${index === 0 ? '' : `${index}. `}${step.label}`,
-    duration(step.tookMs),
+    describeDuration(step.tookMs),
     requestCount.toLocaleString('en'),
     failures.length.toLocaleString('en'),
-    outageMs > 0 ? duration(outageMs) : '-',
+    outageMs > 0 ? describeDuration(outageMs) : '-',
     ...(hasWrites ? [lost.length.toLocaleString('en')] : []),
   ])
   return [['  step', 'took', 'requests', 'failed', 'outage', ...(hasWrites ? ['lost writes'] : [])], ...rows]
@@ -71,7 +72,7 @@ export function causeLines(run: Run): readonly string[] {
 export function stepCharts(run: Run): readonly StepChart[] {
   const record = run.application?.steps
   if (run.application === undefined || record === undefined) return []
-  const clients = [...new Set(run.application.attempts.map(({ client }) => client))].sort(byName)
+  const clients = [...new Set(run.application.attempts.map(({ client }) => client))].sort(byNaturalOrder)
   const chartOf = (
     { step, result, summary, problems, inconclusive, causes, failures, lost }: ReportedStep,
     number: number,
@@ -88,7 +89,8 @@ export function stepCharts(run: Run): readonly StepChart[] {
       .filter(({ createdMs, goneMs = Infinity }) => createdMs < step.endMs && goneMs > step.startMs)
       .sort(
         (a, b) =>
-          Number(a.createdMs > step.startMs) - Number(b.createdMs > step.startMs) || byName(a.name, b.name),
+          Number(a.createdMs > step.startMs) - Number(b.createdMs > step.startMs) ||
+          byNaturalOrder(a.name, b.name),
       ),
     clients: clients.map((name) => ({
       name,
@@ -108,10 +110,12 @@ function summaryOf(
   { clients }: StepsRecord,
 ): string {
   return [
-    step.stuck === undefined ? duration(step.tookMs) : `not finished after ${duration(step.tookMs)}`,
+    step.stuck === undefined
+      ? describeDuration(step.tookMs)
+      : `not finished after ${describeDuration(step.tookMs)}`,
     counted(requestCount, 'request'),
     `${failures.length.toLocaleString('en')} failed`,
-    ...(outageMs > 0 ? [`outage ${duration(outageMs)}`] : []),
+    ...(outageMs > 0 ? [`outage ${describeDuration(outageMs)}`] : []),
     ...(clients === 'http' ? [] : [`${counted(lost.length, 'write')} lost`]),
   ].join(', ')
 }

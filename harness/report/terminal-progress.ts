@@ -1,7 +1,7 @@
 /** Keeps the long calls of `skedia/testing` from being silent. */
 import { createNodeClock } from '../../lib/platform/node/clock.ts'
 import { standardError } from '../../lib/platform/node/warnings.ts'
-import { Progress } from './progress.ts'
+import { ProgressLine } from './progress.ts'
 
 const quietMs = 1_000
 
@@ -9,7 +9,7 @@ const quietMs = 1_000
 export function withTerminalProgress<T>(check: (onProgress?: (fraction: number) => void) => T): T {
   const output = standardError()
   if (!output.isTty) return check()
-  const progress = new Progress(createNodeClock(), output)
+  const progress = new ProgressLine(createNodeClock(), output)
   try {
     return check((fraction) => {
       if (progress.elapsedMs < quietMs) return

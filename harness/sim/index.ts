@@ -1,4 +1,4 @@
 /** The simulation's entry point: generate or parse a scenario, and run it. */
 export { parseScenario } from './scenarios/parse-scenario.ts'
 export { runScenario } from './run/run-scenario.ts'
-export { scenarioOf } from './scenarios/swarm.ts'
+export { generateScenario } from './scenarios/swarm.ts'

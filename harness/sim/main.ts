@@ -6,18 +6,18 @@ import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { toHex } from '../../lib/platform/encoding/hex.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
-import { Progress } from '../report/progress.ts'
+import { ProgressLine } from '../report/progress.ts'
 import { writeRun } from '../report/run-directory.ts'
 import { findingsText } from '../report/run-text.ts'
 import { describeFault } from '../../lib/faults/fault.ts'
-import { type Batch, type SeedResult, runBatch } from './search/batch.ts'
+import { type SearchBatch, type SeedResult, runBatch } from './search/batch.ts'
 import { declaredCounters } from './search/counters.ts'
 import type { FocusedBuild } from './search/focus/focused-build.ts'
-import { readTargets, type Target } from './search/focus/targets.ts'
+import { readTargets, type FocusTarget } from './search/focus/targets.ts'
 import { type Options, parseOptions, usage } from './search/options.ts'
 import { batchesOf, searchesOf } from './search/plan.ts'
 import { saveFailures, saveResult, sumResults } from './search/results.ts'
-import { Tally } from './search/tally.ts'
+import { SearchTally } from './search/tally.ts'
 
 const repeatEvery = 20
 /** Above this number of seeds, progress is shown instead of one line per seed. */
@@ -71,7 +71,12 @@ function show(outcome: SeedResult, options: Options, isListed: boolean): void {
   )
 }
 
-async function runAll(options: Options, tally: Tally, traces: Traces, build?: FocusedBuild): Promise<void> {
+async function runAll(
+  options: Options,
+  tally: SearchTally,
+  traces: Traces,
+  build?: FocusedBuild,
+): Promise<void> {
   const { work, jobs, bails, shrinks, resultsDirectory } = options
   const stop = new AbortController()
   const worker = {
@@ -80,7 +85,7 @@ async function runAll(options: Options, tally: Tally, traces: Traces, build?: Fo
     script: build?.script ?? pathOf('./worker.js'),
     signal: stop.signal,
   }
-  const progress = new Progress(clock, { isTty: process.stdout.isTTY, write: print })
+  const progress = new ProgressLine(clock, { isTty: process.stdout.isTTY, write: print })
   const startMs = clock.monotonicMs()
   const isListed = 'items' in work && work.items.length <= listedMax
   const name = toHex(random.bytes(4))
@@ -105,7 +110,7 @@ async function runAll(options: Options, tally: Tally, traces: Traces, build?: Fo
     traces.second.set(keyOf(outcome), outcome.traceHash)
   }
   const keepsRuns = options.keepsRuns || options.printsLog
-  const firstWork: readonly Batch['work'][] =
+  const firstWork: readonly SearchBatch['work'][] =
     'items' in work
       ? batchesOf(work.items, jobs).map((items) => ({ items }))
       : searchesOf(work, jobs, build?.focus)
@@ -128,7 +133,7 @@ async function runAll(options: Options, tally: Tally, traces: Traces, build?: Fo
 }
 
 /** Prints the coverage, and returns whether it suffices. */
-function showCoverage({ work, requiresCoverage, onlySums }: Options, tally: Tally): boolean {
+function showCoverage({ work, requiresCoverage, onlySums }: Options, tally: SearchTally): boolean {
   const { count, unreached } = tally.coverage(declaredCounters(files, pathOf('../../..')))
   print(`${count - unreached.length} of ${count} coverage counters were reached\n`)
   if (requiresCoverage || onlySums || !('items' in work))
@@ -136,7 +141,12 @@ function showCoverage({ work, requiresCoverage, onlySums }: Options, tally: Tall
   return unreached.length === 0 || !requiresCoverage
 }
 
-function conclude(options: Options, tally: Tally, { first, second }: Traces, cover: () => boolean): number {
+function conclude(
+  options: Options,
+  tally: SearchTally,
+  { first, second }: Traces,
+  cover: () => boolean,
+): number {
   const different = [...second].filter(([key, traceHash]) => (first.get(key) ?? traceHash) !== traceHash)
   for (const [key, traceHash] of different)
     print(`✗ ${key} is not deterministic: trace ${first.get(key)} in one process, ${traceHash} in another\n`)
@@ -158,12 +168,12 @@ function conclude(options: Options, tally: Tally, { first, second }: Traces, cov
 
 async function runFocused(
   options: Options,
-  targets: readonly Target[],
-  tally: Tally,
+  targets: readonly FocusTarget[],
+  tally: SearchTally,
   traces: Traces,
 ): Promise<number> {
   // Imported on demand, because the module loads the TypeScript compiler.
-  const { buildFocused, coverageOf } = await import('./search/focus/focused-build.ts')
+  const { buildFocused, focusCoverageOf: coverageOf } = await import('./search/focus/focused-build.ts')
   const name = `focus-${process.pid}`
   try {
     const build = await buildFocused(targets, `${process.cwd()}/.build/${name}`)
@@ -183,7 +193,7 @@ async function main(args: readonly string[]): Promise<number> {
     return 0
   }
   let options: Options
-  let targets: readonly Target[] | undefined
+  let targets: readonly FocusTarget[] | undefined
   try {
     options = await parseOptions(args, { files, random })
     const paths = options.sources?.map((path) => path.replace(`${process.cwd()}/`, '').replace(/^\.\//, ''))
@@ -192,7 +202,7 @@ async function main(args: readonly string[]): Promise<number> {
     process.stderr.write(`${messageOf(error)}\n${usage}`)
     return 64
   }
-  const tally = new Tally()
+  const tally = new SearchTally()
   const traces: Traces = { first: new Map(), second: new Map() }
   if (targets) return await runFocused(options, targets, tally, traces)
   if (!options.onlySums) await runAll(options, tally, traces)

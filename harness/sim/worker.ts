@@ -1,17 +1,17 @@
 /**
  * Runs scenarios one after the other in this process, and prints one `SeedResult` for each as a line of JSON.
- * The `Batch` is a line of JSON on standard input, because Linux limits an argument to 128 KiB.
+ * The `SearchBatch` is a line of JSON on standard input, because Linux limits an argument to 128 KiB.
  */
 import { startCounting } from '../../lib/platform/instrumentation/coverage.ts'
 import { watchParent } from '../../lib/platform/node/parent.ts'
 import { missesText } from '../report/run-text.ts'
-import { Aims } from './search/aims.ts'
-import type { Batch, Item, SeedResult, Strategy } from './search/batch.ts'
+import { TargetedScenarios } from './search/targeted-scenarios.ts'
+import type { SearchBatch, BatchItem, SeedResult, Strategy } from './search/batch.ts'
 import { broadSearch } from './search/broad-search.ts'
 import { causeOf } from './search/cause.ts'
 import { FocusedSearch } from './search/focus/focused-search.ts'
 import { layerNamed } from './layers/catalog.ts'
-import { shrink } from './search/shrink.ts'
+import { shrinkScenario } from './search/shrink.ts'
 
 function cpuMs(): number {
   const { user, system } = process.cpuUsage()
@@ -21,21 +21,23 @@ function cpuMs(): number {
 /** The budget of shrinking, which delays the report. One attempt at a livelock can take a minute. */
 const shrinkCpuMsMax = 180_000
 
-const aims = new Aims()
+const targetedScenarios = new TargetedScenarios()
 
-async function* itemsOf(work: Batch['work']): AsyncGenerator<{ item: Item; strategy?: Strategy }> {
+async function* itemsOf(work: SearchBatch['work']): AsyncGenerator<{ item: BatchItem; strategy?: Strategy }> {
   if ('items' in work) {
     yield* work.items.map((item) => ({ item }))
     return
   }
   const { layers, focus, wallMs = Infinity, cpuMs: cpuMsMax = Infinity, itemsMin = 0 } = work
-  const strategy = focus ? new FocusedSearch(work, focus, aims) : broadSearch(work, aims)
+  const strategy = focus
+    ? new FocusedSearch(work, focus, targetedScenarios)
+    : broadSearch(work, targetedScenarios)
   const runsMin = Math.max(itemsMin, focus ? 1 : layers.length)
   for (let runs = 0; runs < runsMin || (cpuMs() < cpuMsMax && process.uptime() * 1000 < wallMs); runs += 1)
     yield { item: await strategy.next(), strategy }
 }
 
-async function runAll(batch: Batch): Promise<void> {
+async function runAll(batch: SearchBatch): Promise<void> {
   let fail: (error: unknown) => void = (error) => {
     throw error
   }
@@ -63,7 +65,7 @@ async function runAll(batch: Batch): Promise<void> {
     const hasTime = (): boolean => cpuMs() - workerCpuMs < shrinkCpuMsMax
     const group = verdict.violations[0] && (groupOf?.(verdict.violations[0]) ?? 'any')
     const shrinks = batch.shrinks && group !== undefined && !shrunk.has(group)
-    const smallest = shrinks ? await shrink(layer, result, { onStart }, hasTime, groupOf) : result
+    const smallest = shrinks ? await shrinkScenario(layer, result, { onStart }, hasTime, groupOf) : result
     if (group) shrunk.add(group)
     // Recording would slow down the search, so a run that gets a report is repeated with recording.
     const isReported = batch.keepsRuns || (isViolated && batch.records)
@@ -87,7 +89,7 @@ async function runAll(batch: Batch): Promise<void> {
       faults: strikes.length,
       operations: history.operations.length,
       warnings: 'items' in batch.work && 'scenario' in item ? missesText(result.run) : '',
-      counters: aims.learn(layer, scenario, counts),
+      counters: targetedScenarios.learn(layer, scenario, counts),
       probes: strategy?.learn(layer, scenario, workerCpuMs - startMs) ?? [],
       run,
       description: run ? layer.describe(run.scenario) : [],
@@ -99,4 +101,4 @@ async function runAll(batch: Batch): Promise<void> {
 
 const line = await new Promise<string>((resolve) => watchParent(() => process.exit(1), resolve))
 process.stdin.unref()
-await runAll(JSON.parse(line) as Batch) // unsafe: written by `runBatch`
+await runAll(JSON.parse(line) as SearchBatch) // unsafe: written by `runBatch`

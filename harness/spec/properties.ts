@@ -1,15 +1,15 @@
 /** Figure 3 of the Raft paper, for states of the model. Leader Append-Only holds by construction. */
-import { type Log, prefix, startsWith, termAt } from './log.ts'
-import type { Leader, State } from './raft-model.ts'
+import { type SpecLog, logPrefix, startsWith, specTermAt } from './log.ts'
+import type { Leader, SpecState } from './raft-model.ts'
 
-const committedBy = ({ log, commitIndex }: Leader): Log => prefix(log, commitIndex)
+const committedBy = ({ log, commitIndex }: Leader): SpecLog => logPrefix(log, commitIndex)
 
-const properties: Readonly<Record<string, (state: State) => boolean>> = {
+const properties: Readonly<Record<string, (state: SpecState) => boolean>> = {
   'Election Safety': ({ leaders }) => allPairs(leaders, (a, b) => a.term !== b.term),
   'Log Matching': ({ servers, leaders }) =>
     Object.values(servers).every(({ log }) =>
       leaders.every(
-        (leader) => termAt(leader.log, log.lastIndex) !== log.lastTerm || startsWith(leader.log, log),
+        (leader) => specTermAt(leader.log, log.lastIndex) !== log.lastTerm || startsWith(leader.log, log),
       ),
     ),
   'Leader Completeness': ({ leaders }) =>
@@ -19,7 +19,7 @@ const properties: Readonly<Record<string, (state: State) => boolean>> = {
 }
 
 /** The name of the first property that does not hold. */
-export function brokenProperty(state: State): string | undefined {
+export function brokenProperty(state: SpecState): string | undefined {
   return Object.entries(properties).find(([, holds]) => !holds(state))?.[0]
 }
 

@@ -7,16 +7,16 @@
  * reordering. Timeouts and pre-votes only choose among enabled actions, and are omitted.
  */
 import { unreachable } from '../../lib/platform/assert.ts'
-import { emptyLog, extend, isUpToDate, type Log, prefix, termAt } from './log.ts'
+import { emptyLog, extendLog, isUpToDate, type SpecLog, logPrefix, specTermAt } from './log.ts'
 
 type ByTerm<T> = Readonly<Record<number, T>>
 
-export interface Server {
+export interface SpecServer {
   readonly currentTerm: number
   readonly votedFor: ByTerm<string>
-  readonly log: Log
+  readonly log: SpecLog
   /** Its log at the start of each campaign. */
-  readonly campaigns: ByTerm<Log>
+  readonly campaigns: ByTerm<SpecLog>
   /** How much of each leader's log it has stored in that leader's term. */
   readonly matchIndex: ByTerm<number>
 }
@@ -25,12 +25,12 @@ export interface Leader {
   readonly server: string
   readonly term: number
   /** Its log at election, followed by an unbounded number of entries of its own term. */
-  readonly log: Log
+  readonly log: SpecLog
   readonly commitIndex: number
 }
 
-export interface State {
-  readonly servers: Readonly<Record<string, Server>>
+export interface SpecState {
+  readonly servers: Readonly<Record<string, SpecServer>>
   /** All past and present leaders, by term. */
   readonly leaders: readonly Leader[]
 }
@@ -38,7 +38,7 @@ export interface State {
 /** The voter sets that must each have a majority: one, or two during joint consensus (6). */
 export type Configuration = readonly (readonly string[])[]
 
-export type Action = { readonly server: string } & (
+export type SpecAction = { readonly server: string } & (
   | { readonly type: 'campaign'; readonly term: number }
   | { readonly type: 'vote'; readonly term: number; readonly candidate: string }
   | { readonly type: 'lead'; readonly term: number; readonly configuration: Configuration }
@@ -53,12 +53,12 @@ export type Action = { readonly server: string } & (
   | { readonly type: 'install-snapshot' | 'apply'; readonly index: number }
 )
 
-export const initialState: State = { servers: {}, leaders: [] }
-const newServer: Server = { currentTerm: 0, votedFor: {}, log: emptyLog, campaigns: {}, matchIndex: {} }
+export const initialSpecState: SpecState = { servers: {}, leaders: [] }
+const newServer: SpecServer = { currentTerm: 0, votedFor: {}, log: emptyLog, campaigns: {}, matchIndex: {} }
 const endless = 2 ** 30
 
 /** Each rule of an action, and whether it holds. */
-export function rulesOf(state: State, action: Action): Readonly<Record<string, boolean>> {
+export function rulesOf(state: SpecState, action: SpecAction): Readonly<Record<string, boolean>> {
   const self = serverOf(state, action.server)
   switch (action.type) {
     case 'campaign':
@@ -77,7 +77,7 @@ export function rulesOf(state: State, action: Action): Readonly<Record<string, b
     }
     case 'lead':
       return {
-        'a campaign is won once (5.2)': leaderOf(state, action.term)?.server !== action.server,
+        'a campaign is won once (5.2)': leaderOfTerm(state, action.term)?.server !== action.server,
         'a majority has voted for it (5.2)': isQuorum(
           state,
           action.configuration,
@@ -85,7 +85,7 @@ export function rulesOf(state: State, action: Action): Readonly<Record<string, b
         ),
       }
     case 'append': {
-      const leader = leaderOf(state, action.term)
+      const leader = leaderOfTerm(state, action.term)
       return {
         'entries come from a leader (5.3)': leader !== undefined,
         'a request of an old term is refused (5.1)': action.term >= self.currentTerm,
@@ -98,10 +98,10 @@ export function rulesOf(state: State, action: Action): Readonly<Record<string, b
     }
     case 'commit': {
       const { term, index, configuration } = action
-      const leader = leaderOf(state, term)
+      const leader = leaderOfTerm(state, term)
       return {
         'only the leader commits (5.3)': leader?.server === action.server,
-        "the entry is of the leader's own term (5.4.2)": termAt(leader?.log ?? emptyLog, index) === term,
+        "the entry is of the leader's own term (5.4.2)": specTermAt(leader?.log ?? emptyLog, index) === term,
         'a majority has stored the entry (5.3)': isQuorum(
           state,
           configuration,
@@ -128,10 +128,10 @@ export function rulesOf(state: State, action: Action): Readonly<Record<string, b
 }
 
 /** The state after an action. */
-export function perform(state: State, action: Action): State {
+export function perform(state: SpecState, action: SpecAction): SpecState {
   const { server } = action
   const self = serverOf(state, server)
-  const become = (changed: Partial<Server>): State => ({
+  const become = (changed: Partial<SpecServer>): SpecState => ({
     servers: { ...state.servers, [server]: { ...self, ...changed } },
     leaders: state.leaders,
   })
@@ -149,7 +149,7 @@ export function perform(state: State, action: Action): State {
       })
     case 'lead': {
       const { term } = action
-      const log = extend(self.campaigns[term] ?? emptyLog, { term, index: endless })
+      const log = extendLog(self.campaigns[term] ?? emptyLog, { term, index: endless })
       return {
         ...state,
         leaders: [...state.leaders, { server, term, log, commitIndex: 0 }].sort((a, b) => a.term - b.term),
@@ -157,10 +157,12 @@ export function perform(state: State, action: Action): State {
     }
     case 'append': {
       const { term, index } = action
-      const entry = { index, term: termAt(leaderOf(state, term)?.log ?? emptyLog, index) ?? 0 }
+      const entry = { index, term: specTermAt(leaderOfTerm(state, term)?.log ?? emptyLog, index) ?? 0 }
       // A conflict truncates the log. An entry that is already present changes nothing.
       const log =
-        termAt(self.log, index) === entry.term ? self.log : extend(prefix(self.log, index - 1), entry)
+        specTermAt(self.log, index) === entry.term
+          ? self.log
+          : extendLog(logPrefix(self.log, index - 1), entry)
       return become({
         currentTerm: term,
         log,
@@ -178,7 +180,7 @@ export function perform(state: State, action: Action): State {
       }
     }
     case 'install-snapshot':
-      return become({ log: prefix(committedLog(state), action.index) })
+      return become({ log: logPrefix(committedLog(state), action.index) })
     case 'apply':
       return state
     default:
@@ -186,25 +188,29 @@ export function perform(state: State, action: Action): State {
   }
 }
 
-export function serverOf(state: State, server: string): Server {
+export function serverOf(state: SpecState, server: string): SpecServer {
   return state.servers[server] ?? newServer
 }
 
-export function leaderOf(state: State, term: number): Leader | undefined {
+export function leaderOfTerm(state: SpecState, term: number): Leader | undefined {
   return state.leaders.findLast((leader) => leader.term === term)
 }
 
 /** The longest log that any leader has committed. */
-export function committedLog({ leaders }: State): Log {
+export function committedLog({ leaders }: SpecState): SpecLog {
   const last = leaders.findLast(({ commitIndex }) => commitIndex > 0)
-  return last ? prefix(last.log, last.commitIndex) : emptyLog
+  return last ? logPrefix(last.log, last.commitIndex) : emptyLog
 }
 
-function areMatching(a: Log, b: Log, index: number): boolean {
-  return index <= a.lastIndex && termAt(a, index) === termAt(b, index)
+function areMatching(a: SpecLog, b: SpecLog, index: number): boolean {
+  return index <= a.lastIndex && specTermAt(a, index) === specTermAt(b, index)
 }
 
-function isQuorum(state: State, configuration: Configuration, agrees: (server: Server) => boolean): boolean {
+function isQuorum(
+  state: SpecState,
+  configuration: Configuration,
+  agrees: (server: SpecServer) => boolean,
+): boolean {
   return configuration.every(
     (voters) => 2 * voters.filter((voter) => agrees(serverOf(state, voter))).length > voters.length,
   )

@@ -2,10 +2,10 @@ import t from 'tap'
 import { initialConfState } from '../../raft/conf-change.ts'
 import { toLogIndex, toMemberId, toTerm } from '../../raft/types.ts'
 import { brokenProperty } from './properties.ts'
-import { initialState, perform, type State } from './raft-model.ts'
-import { follow, type Observation } from './trace.ts'
+import { initialSpecState, perform, type SpecState } from './raft-model.ts'
+import { followObservation, type MemberObservation } from './trace.ts'
 
-type Seen = Partial<Observation> & Pick<Observation, 'server'>
+type Seen = Partial<MemberObservation> & Pick<MemberObservation, 'server'>
 
 const servers = ['a', 'b', 'c']
 const nothing = {
@@ -31,9 +31,9 @@ const elected = (server: string, term: number, voter: string): Seen[] => [
   votes(voter, term, server),
   { server, leadsTerm: term },
 ]
-const replay = (trace: readonly Seen[], from = initialState) =>
-  trace.reduce<State | string>(
-    (state, seen) => (typeof state === 'string' ? state : follow(state, { ...nothing, ...seen })),
+const replay = (trace: readonly Seen[], from = initialSpecState) =>
+  trace.reduce<SpecState | string>(
+    (state, seen) => (typeof state === 'string' ? state : followObservation(state, { ...nothing, ...seen })),
     from,
   )
 

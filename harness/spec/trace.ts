@@ -8,21 +8,21 @@
  */
 import type { WireMessage } from '../../raft/message.ts'
 import type { ConfState, HardState, LogPosition } from '../../raft/types.ts'
-import { termAt } from './log.ts'
+import { specTermAt } from './log.ts'
 import { brokenProperty } from './properties.ts'
 import {
-  type Action,
+  type SpecAction,
   type Configuration,
   committedLog,
-  leaderOf,
+  leaderOfTerm,
   perform,
   rulesOf,
-  type State,
+  type SpecState,
   serverOf,
 } from './raft-model.ts'
 
 /** What one event did to one member. */
-export interface Observation {
+export interface MemberObservation {
   readonly server: string
   /** What has become durable, in order. */
   readonly hardStates: readonly HardState[]
@@ -39,9 +39,9 @@ export interface Observation {
 }
 
 /** The next state, or why there is none. */
-type Next = State | string
+type Next = SpecState | string
 
-export function follow(state: State, seen: Observation): Next {
+export function followObservation(state: SpecState, seen: MemberObservation): Next {
   const next = explain(state, seen, { votes: newVotes(state, seen), entries: seen.entries })
   if (typeof next === 'string' || next.leaders.length === state.leaders.length) return next
   const broken = brokenProperty(next)
@@ -52,9 +52,9 @@ export function follow(state: State, seen: Observation): Next {
  * Prefers entries before votes, so that an old leader can count every acknowledgement that it may have seen.
  */
 function explain(
-  start: State,
-  seen: Observation,
-  { votes, entries }: { readonly votes: readonly Action[]; readonly entries: readonly LogPosition[] },
+  start: SpecState,
+  seen: MemberObservation,
+  { votes, entries }: { readonly votes: readonly SpecAction[]; readonly entries: readonly LogPosition[] },
 ): Next {
   const [vote, ...laterVotes] = votes
   const states: Next[] = [start]
@@ -78,7 +78,7 @@ function explain(
 }
 
 /** Votes and campaigns count from the moment that they are on disk or on the wire. */
-function newVotes(state: State, { server, hardStates, sent }: Observation): readonly Action[] {
+function newVotes(state: SpecState, { server, hardStates, sent }: MemberObservation): readonly SpecAction[] {
   const votes: { readonly term: number; readonly candidate: string }[] = []
   const add = (term: number, candidate: string | undefined): void => {
     if (candidate === undefined || serverOf(state, server).votedFor[term] === candidate) return
@@ -98,25 +98,25 @@ function newVotes(state: State, { server, hardStates, sent }: Observation): read
 }
 
 /** Attributes the entry to the earliest leader that has it and whose term the member still accepts. */
-function append(start: State, seen: Observation, { term, index }: LogPosition): Next {
+function append(start: SpecState, seen: MemberObservation, { term, index }: LogPosition): Next {
   const { server } = seen
   // A leadership may begin and end within one event.
-  return andThen(leaderOf(start, term) ? start : lead(start, seen, term), (state) => {
+  return andThen(leaderOfTerm(start, term) ? start : lead(start, seen, term), (state) => {
     const { currentTerm, log } = serverOf(state, server)
     const from = state.leaders.find(
-      (leader) => leader.term >= currentTerm && termAt(leader.log, index) === term,
+      (leader) => leader.term >= currentTerm && specTermAt(leader.log, index) === term,
     )
     if (!from) return `no leader since term ${currentTerm} has an entry ${index} of term ${term} (5.1, 5.3)`
-    if (termAt(log, index) === term && log.lastIndex > (seen.entries.at(-1)?.index ?? 0))
+    if (specTermAt(log, index) === term && log.lastIndex > (seen.entries.at(-1)?.index ?? 0))
       return `it cut its log at entry ${index} without a conflict (5.3)`
     return attempt(state, { type: 'append', server, term: from.term, index })
   })
 }
 
-function conclude(start: State, seen: Observation): Next {
+function conclude(start: SpecState, seen: MemberObservation): Next {
   const { server, leadsTerm, commitIndex, appliedIndex } = seen
   const led =
-    leadsTerm === undefined || leaderOf(start, leadsTerm)?.server === server
+    leadsTerm === undefined || leaderOfTerm(start, leadsTerm)?.server === server
       ? start
       : lead(start, seen, leadsTerm)
   const committed = andThen(led, (state) => {
@@ -131,13 +131,13 @@ function conclude(start: State, seen: Observation): Next {
   return andThen(committed, (state) => attempt(state, { type: 'apply', server, index: appliedIndex }))
 }
 
-function lead(state: State, seen: Observation, term: number): Next {
+function lead(state: SpecState, seen: MemberObservation, term: number): Next {
   return counting(seen, (configuration) =>
     attempt(state, { type: 'lead', server: seen.server, term, configuration }),
   )
 }
 
-function counting({ confStates }: Observation, act: (configuration: Configuration) => Next): Next {
+function counting({ confStates }: MemberObservation, act: (configuration: Configuration) => Next): Next {
   return firstAllowed(confStates, ({ voters, votersOutgoing }) =>
     act(votersOutgoing.length > 0 ? [voters, votersOutgoing] : [voters]),
   )
@@ -147,29 +147,29 @@ function counting({ confStates }: Observation, act: (configuration: Configuratio
  * Tries `act`, and if the model forbids it, tries again after installing the member's snapshot. The snapshot
  * comes second because a vote that was cast before the snapshot may reach the disk after it.
  */
-function orAfterSnapshot(state: State, seen: Observation, act: (state: State) => Next): Next {
+function orAfterSnapshot(state: SpecState, seen: MemberObservation, act: (state: SpecState) => Next): Next {
   const next = act(state)
   return typeof next === 'string' ? act(withSnapshot(state, seen)) : next
 }
 
-function withSnapshot(state: State, { server, checkpointIndex: index }: Observation): State {
+function withSnapshot(state: SpecState, { server, checkpointIndex: index }: MemberObservation): SpecState {
   const installed = attempt(state, { type: 'install-snapshot', server, index })
   return typeof installed === 'string' ? state : installed
 }
 
-function attempt(state: State, action: Action): Next {
+function attempt(state: SpecState, action: SpecAction): Next {
   const rules = rulesOf(state, action)
   for (const rule in rules) if (!rules[rule]) return `${describe(action)} breaks the rule that ${rule}`
   return perform(state, action)
 }
 
 /** `the step "commit" (server m3, term 7, index 34)` */
-function describe({ type, ...fields }: Action): string {
+function describe({ type, ...fields }: SpecAction): string {
   const details = Object.entries(fields).map(([name, value]) => `${name} ${JSON.stringify(value)}`)
   return `the step "${type}" (${details.join(', ').replaceAll('"', '')})`
 }
 
-function andThen(next: Next, act: (state: State) => Next): Next {
+function andThen(next: Next, act: (state: SpecState) => Next): Next {
   return typeof next === 'string' ? next : act(next)
 }
 

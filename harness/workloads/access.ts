@@ -5,15 +5,15 @@ import { ApiError } from '../../lib/api/meta/status.ts'
 import { roles } from '../../lib/api/rbac/role.ts'
 import { roleBindings } from '../../lib/api/rbac/role-binding.ts'
 import { certificateRequest } from '../../lib/api/testing/certificate-requests.ts'
-import { type ApiClient, objectKey } from '../../lib/client/index.ts'
-import { guestName, type User } from './user.ts'
-import { verb, type Workload } from './workload.ts'
+import { type ComponentClient, objectKey } from '../../lib/client/index.ts'
+import { guestName, type SimUser } from './user.ts'
+import { verb, type SimWorkload } from './workload.ts'
 
 const rbacGroup = 'rbac.authorization.k8s.io'
 const grantedVerbs = ['list', 'get'] as const
 const rulesOf = (allowed: string) => [{ apiGroups: [''], resources: ['configmaps'], verbs: [allowed] }]
 
-export const accessWorkload: Workload = {
+export const accessWorkload: SimWorkload = {
   name: 'access',
   controllers: [],
   setUp: async (user) => {
@@ -44,7 +44,7 @@ export const accessWorkload: Workload = {
 }
 
 /** The guest's authorization must follow from states of the binding and role that a cache can have held. */
-async function requestAsGuest(user: User, action: string, server: number): Promise<void> {
+async function requestAsGuest(user: SimUser, action: string, server: number): Promise<void> {
   const { guests, objects, check } = user.context
   const client = guests?.clients[server]
   if (!client) return
@@ -66,7 +66,7 @@ async function requestAsGuest(user: User, action: string, server: number): Promi
   )
 }
 
-async function isAuthorized(api: ApiClient, namespace: string, action: string): Promise<boolean> {
+async function isAuthorized(api: ComponentClient, namespace: string, action: string): Promise<boolean> {
   const client = api.resource(configMaps, namespace)
   try {
     await (action === 'list' ? client.list() : action === 'get' ? client.get('a') : client.delete('a'))
@@ -87,7 +87,7 @@ const requests = {
   external: { signerName: 'example.com/signer', usages: clientUsages },
 }
 
-export const certificatesWorkload: Workload = {
+export const certificatesWorkload: SimWorkload = {
   name: 'certificates',
   controllers: [
     'certificatesigningrequest-approving-controller',

@@ -3,25 +3,25 @@ import fc from 'fast-check'
 import { defined } from '../../lib/platform/assert.ts'
 import { shorterLists } from '../../lib/faults/arbitraries.ts'
 import { seededRandom } from '../../lib/platform/random.ts'
-import { between, listOf, oneOf, optional, type Rule, record, time } from './scenario-rules.ts'
-import { workloads } from './catalog.ts'
+import { between, listRule, oneOf, optional, type ValueRule, recordRule, time } from './scenario-rules.ts'
+import { simWorkloads } from './catalog.ts'
 import { type Variant, type VariantGroup, variantSampler } from './variants/variant.ts'
-import type { Parameter, Verb, Workload } from './workload.ts'
+import type { VerbParameter, WorkloadVerb, SimWorkload } from './workload.ts'
 
-export interface Action {
+export interface UserAction {
   /** The time from the start of the run. An action does not wait for earlier ones. */
   readonly atMs: number
   /** Selects the client, and with it the apiserver. */
   readonly user: number
   readonly workload: string
   readonly verb: string
-  readonly values: Readonly<Record<string, Parameter>>
+  readonly values: Readonly<Record<string, VerbParameter>>
   /** Names in the workload's table of variants. */
   readonly variants?: readonly string[]
 }
 
 export interface ActionOptions {
-  readonly workloads: readonly Workload[]
+  readonly workloads: readonly SimWorkload[]
   readonly startMs: number
   readonly endMs: number
   /** The number of bursts per workload. */
@@ -31,11 +31,11 @@ export interface ActionOptions {
 }
 
 /** Each workload uses a subset of its verbs, so that no verb dominates (swarm testing). */
-export function sampleActions(options: ActionOptions, seed: number): readonly Action[] {
+export function sampleActions(options: ActionOptions, seed: number): readonly UserAction[] {
   const { startMs, endMs, bursts, burstMax } = options
   const lists = options.workloads.map((workload) => {
     const [first = '', ...others] = Object.keys(workload.verbs)
-    const burstsOf = (verbs: readonly string[], atMs: fc.Arbitrary<number>): fc.Arbitrary<Action[]> =>
+    const burstsOf = (verbs: readonly string[], atMs: fc.Arbitrary<number>): fc.Arbitrary<UserAction[]> =>
       fc
         .tuple(
           atMs,
@@ -62,24 +62,24 @@ export function sampleActions(options: ActionOptions, seed: number): readonly Ac
     })
 }
 
-function groupsOf(workload: unknown, verb: unknown, among = workloads): readonly VariantGroup[] {
+function groupsOf(workload: unknown, verb: unknown, among = simWorkloads): readonly VariantGroup[] {
   const table = among.find(({ name }) => name === workload)?.variants ?? {}
   return Object.entries(table).find(([name]) => name === verb)?.[1] ?? []
 }
 
-export function variantsOf({ workload, verb, variants = [] }: Action): readonly Variant[] {
+export function variantsOf({ workload, verb, variants = [] }: UserAction): readonly Variant[] {
   return groupsOf(workload, verb).flatMap((group) =>
     variants.map((name) => group[name]).filter((each) => each !== undefined),
   )
 }
 
-function actionsOf(workload: Workload, verb: string): fc.Arbitrary<Action> {
+function actionsOf(workload: SimWorkload, verb: string): fc.Arbitrary<UserAction> {
   return fc
     .tuple(fc.nat(3), fc.nat(2), valuesOf(defined(workload.verbs[verb], verb)))
     .map(([atMs, user, values]) => ({ atMs, user, workload: workload.name, verb, values }))
 }
 
-function valuesOf({ parameters }: Verb): fc.Arbitrary<Action['values']> {
+function valuesOf({ parameters }: WorkloadVerb): fc.Arbitrary<UserAction['values']> {
   const fields = Object.entries(parameters).map(
     ([name, values]) => [name, fc.constantFrom(...values)] as const,
   )
@@ -87,7 +87,7 @@ function valuesOf({ parameters }: Verb): fc.Arbitrary<Action['values']> {
 }
 
 /** Fewer actions first, then fewer variants, then simpler values. */
-export function* simplerActions(actions: readonly Action[]): Generator<readonly Action[]> {
+export function* simplerActions(actions: readonly UserAction[]): Generator<readonly UserAction[]> {
   yield* shorterLists(actions)
   for (const [index, { variants = [], ...action }] of actions.entries())
     for (const at of variants.keys())
@@ -98,42 +98,42 @@ export function* simplerActions(actions: readonly Action[]): Generator<readonly 
 }
 
 /** The same action, but without reading other namespaces. */
-export function inOwnNamespace(action: Action): Action {
+export function inOwnNamespace(action: UserAction): UserAction {
   const { values } = action
   return values['isClusterWide'] ? { ...action, values: { ...values, isClusterWide: false } } : action
 }
 
-export function workloadsOf(actions: readonly Action[]): readonly Workload[] {
-  return workloads.filter(({ name }) => actions.some(({ workload }) => workload === name))
+export function workloadsOf(actions: readonly UserAction[]): readonly SimWorkload[] {
+  return simWorkloads.filter(({ name }) => actions.some(({ workload }) => workload === name))
 }
 
-export function verbOf({ workload, verb }: Action): Verb {
+export function verbOf({ workload, verb }: UserAction): WorkloadVerb {
   return defined(
-    workloads.find(({ name }) => name === workload)?.verbs[verb],
+    simWorkloads.find(({ name }) => name === workload)?.verbs[verb],
     `the verb ${verb} of ${workload}`,
   )
 }
 
 /** For example `at 1.250 s: deployments scale (name a, replicas 3)`. */
-export function describeAction({ atMs, workload, verb, values, variants = [] }: Action): string {
+export function describeAction({ atMs, workload, verb, values, variants = [] }: UserAction): string {
   const details = Object.entries(values).map(([name, value]) => `${name} ${value === '' ? "''" : value}`)
   return `at ${(atMs / 1000).toFixed(3)} s: ${workload} ${verb} (${[...details, ...variants].join(', ')})`
 }
 
-export const actionsRule: Rule = listOf((value, path) => {
+export const actionsRule: ValueRule = listRule((value, path) => {
   const given = new Map(Object.entries(value ?? {}))
-  const verbs = workloads.find(({ name }) => name === given.get('workload'))?.verbs ?? {}
+  const verbs = simWorkloads.find(({ name }) => name === given.get('workload'))?.verbs ?? {}
   const parameters = Object.entries(verbs).find(([name]) => name === given.get('verb'))?.[1].parameters ?? {}
-  record({
+  recordRule({
     atMs: time,
     user: between(0, 2),
-    workload: oneOf(workloads.map(({ name }) => name)),
+    workload: oneOf(simWorkloads.map(({ name }) => name)),
     verb: oneOf(Object.keys(verbs)),
-    values: record(
+    values: recordRule(
       Object.fromEntries(Object.entries(parameters).map(([name, values]) => [name, oneOf(values)])),
     ),
     variants: optional(
-      listOf(oneOf(groupsOf(given.get('workload'), given.get('verb')).flatMap(Object.keys))),
+      listRule(oneOf(groupsOf(given.get('workload'), given.get('verb')).flatMap(Object.keys))),
     ),
   })(value, path)
 })

@@ -13,9 +13,9 @@ import { replicationControllers } from '../../lib/api/core/replication-controlle
 import type { Kind } from '../../lib/api/kind.ts'
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
-import { imageOf, replicated, templateOf, versions } from './manifests.ts'
-import type { User } from './user.ts'
-import { flag, rarely, type Verb, verb, type Workload } from './workload.ts'
+import { sampleImageOf, replicated, sampleTemplateOf, versions } from './manifests.ts'
+import type { SimUser } from './user.ts'
+import { eitherBoolean, rarely, type WorkloadVerb, verb, type SimWorkload } from './workload.ts'
 
 export const collector = 'garbage-collector-controller'
 export const indexes: readonly number[] = [0, 1, 2, 3]
@@ -23,15 +23,15 @@ const names = ['a', 'a', 'a', 'b']
 const counts = [2, 0, 1, 3, 4] as const
 const policies = ['Background', 'Foreground', 'Orphan'] as const
 
-export const deletePod: Verb = verb({ index: indexes }, (user, { index }) =>
+export const deletePod: WorkloadVerb = verb({ index: indexes }, (user, { index }) =>
   user.withOne(pods, index, ({ metadata }) => user.delete(pods, metadata.name)),
 )
 
-export const killContainer: Verb = verb({ index: indexes }, (user, { index }) =>
+export const killContainerVerb: WorkloadVerb = verb({ index: indexes }, (user, { index }) =>
   user.withOne(pods, index, async (pod) => user.context.nodes?.killContainer(pod)),
 )
 
-export function scale<T extends ApiObject>(kind: Kind<T>): Verb {
+export function scaleVerb<T extends ApiObject>(kind: Kind<T>): WorkloadVerb {
   return verb({ name: names, replicas: counts }, (user, { name, replicas }) =>
     user.patch(kind, name, { spec: { replicas } }),
   )
@@ -41,27 +41,29 @@ export function withImage(image: string): object {
   return { spec: { template: { spec: { containers: [{ name: 'c', image }] } } } }
 }
 
-function setImage<T extends ApiObject>(kind: Kind<T>): Verb {
+function setImage<T extends ApiObject>(kind: Kind<T>): WorkloadVerb {
   return verb({ name: names, version: versions }, (user, { name, version }) =>
-    user.patch(kind, name, withImage(imageOf(version))),
+    user.patch(kind, name, withImage(sampleImageOf(version))),
   )
 }
 
-export function remove<T extends ApiObject>(kind: Kind<T>): Verb {
+export function remove<T extends ApiObject>(kind: Kind<T>): WorkloadVerb {
   return verb({ name: ['b', 'a'], propagationPolicy: policies }, (user, { name, propagationPolicy }) =>
     user.delete(kind, name, { propagationPolicy }),
   )
 }
 
 /** Moves a pod out of its owner's selector, or into another's. */
-export const relabel: Verb = verb({ index: indexes, app: ['none', 'a', 'b'] }, (user, { index, app }) =>
-  user.withOne(pods, index, ({ metadata }) =>
-    user.patch(pods, metadata.name, { metadata: { labels: { app } } }),
-  ),
+export const relabel: WorkloadVerb = verb(
+  { index: indexes, app: ['none', 'a', 'b'] },
+  (user, { index, app }) =>
+    user.withOne(pods, index, ({ metadata }) =>
+      user.patch(pods, metadata.name, { metadata: { labels: { app } } }),
+    ),
 )
 
 /** Puts a foreign object in the place of a revision, so that its controller meets a hash collision. */
-const takeRevisionName: Verb = verb({ index: indexes }, (user, { index }) =>
+const takeRevisionName: WorkloadVerb = verb({ index: indexes }, (user, { index }) =>
   user.withOne(controllerRevisions, index, async ({ metadata: { name } }) => {
     await Promise.all([
       user.delete(controllerRevisions, name),
@@ -70,7 +72,7 @@ const takeRevisionName: Verb = verb({ index: indexes }, (user, { index }) =>
   }),
 )
 
-export const replicaSetsWorkload: Workload = {
+export const replicaSetsWorkload: SimWorkload = {
   name: 'replicasets',
   controllers: ['replicaset-controller', collector],
   verbs: {
@@ -79,31 +81,33 @@ export const replicaSetsWorkload: Workload = {
       (user, { name, replicas, minReadySeconds }) =>
         user.create(replicaSets, name, { spec: { ...replicated(name, replicas), minReadySeconds } }),
     ),
-    scale: scale(replicaSets),
-    'scale-again': scale(replicaSets),
+    scale: scaleVerb(replicaSets),
+    'scale-again': scaleVerb(replicaSets),
     delete: remove(replicaSets),
     'delete-pod': deletePod,
-    'kill-container': killContainer,
-    'create-pod': verb({ app: names }, (user, { app }) => user.create(pods, '', { ...templateOf(app) })),
+    'kill-container': killContainerVerb,
+    'create-pod': verb({ app: names }, (user, { app }) =>
+      user.create(pods, '', { ...sampleTemplateOf(app) }),
+    ),
     // The new pod is an orphan, which a controller with a stale cache would adopt for the deleted owner.
     abandon: verb({ name: names, propagationPolicy: policies }, async (user, { name, propagationPolicy }) => {
       await user.delete(replicaSets, name, { propagationPolicy })
-      await user.create(pods, `abandoned-${user.serial}`, { ...templateOf(name) })
+      await user.create(pods, `abandoned-${user.serial}`, { ...sampleTemplateOf(name) })
     }),
     relabel,
   },
 }
 
-export const replicationWorkload: Workload = {
+export const replicationWorkload: SimWorkload = {
   name: 'replication',
   controllers: ['replicationcontroller-controller', 'horizontal-pod-autoscaler-controller'],
   verbs: {
     create: verb({ name: names, replicas: counts }, (user, { name, replicas }) =>
       user.create(replicationControllers, name, {
-        spec: { replicas, selector: { app: name }, template: templateOf(name) },
+        spec: { replicas, selector: { app: name }, template: sampleTemplateOf(name) },
       }),
     ),
-    scale: scale(replicationControllers),
+    scale: scaleVerb(replicationControllers),
     autoscale: verb(
       { name: names, minReplicas: [1, 2], maxReplicas: [2, 3], load: ['absent', '0', '2', '9'] },
       async (user, { name, load, ...limits }) => {
@@ -127,7 +131,7 @@ export const strategies: Readonly<Record<'surge' | 'shrink' | 'recreate', object
   recreate: { type: 'Recreate' },
 }
 
-export const deploymentsWorkload: Workload = {
+export const deploymentsWorkload: SimWorkload = {
   name: 'deployments',
   controllers: ['deployment-controller', 'replicaset-controller', collector],
   verbs: {
@@ -144,7 +148,7 @@ export const deploymentsWorkload: Workload = {
           spec: { ...replicated(name, replicas), strategy: strategies[strategy], ...rest },
         }),
     ),
-    scale: scale(deployments),
+    scale: scaleVerb(deployments),
     'set-image': setImage(deployments),
     'set-image-again': setImage(deployments),
     pause: verb({ name: names, paused: rarely }, (user, { name, paused }) =>
@@ -159,7 +163,7 @@ export const deploymentsWorkload: Workload = {
 }
 
 /** Adds whole rollouts as verbs, for simulated nodes, on which more pods and a failing pull cost nothing. */
-export function withScriptedRollouts(workload: Workload): Workload {
+export function withScriptedRollouts(workload: SimWorkload): SimWorkload {
   return {
     ...workload,
     verbs: {
@@ -187,7 +191,7 @@ export function withScriptedRollouts(workload: Workload): Workload {
           spec: { ...replicated(name, replicas), strategy: strategies.recreate },
         })
         await user.sleep(1500)
-        await user.patch(deployments, name, withImage(imageOf(2)))
+        await user.patch(deployments, name, withImage(sampleImageOf(2)))
       }),
     },
     finish: removeStuckRollouts,
@@ -195,7 +199,7 @@ export function withScriptedRollouts(workload: Workload): Workload {
 }
 
 /** Deletes all parts of stuck rollouts, including orphans of races and what stale controllers add. */
-export async function removeStuckRollouts(user: User): Promise<void> {
+export async function removeStuckRollouts(user: SimUser): Promise<void> {
   const kinds = [anyKind(deployments), anyKind(daemonSets), anyKind(replicaSets), anyKind(pods)]
   const findStuck = () =>
     kinds.flatMap((kind) =>
@@ -210,7 +214,7 @@ export async function removeStuckRollouts(user: User): Promise<void> {
   }
 }
 
-export const statefulSetsWorkload: Workload = {
+export const statefulSetsWorkload: SimWorkload = {
   name: 'statefulsets',
   controllers: ['statefulset-controller', collector],
   verbs: {
@@ -226,7 +230,7 @@ export const statefulSetsWorkload: Workload = {
           spec: { ...replicated(name, replicas), serviceName: name, ...rest },
         }),
     ),
-    scale: scale(statefulSets),
+    scale: scaleVerb(statefulSets),
     'set-image': setImage(statefulSets),
     'set-strategy': verb(
       { name: names, partition: [0, 1, 2], isManual: rarely },
@@ -240,16 +244,16 @@ export const statefulSetsWorkload: Workload = {
     delete: remove(statefulSets),
     'take-revision-name': takeRevisionName,
     'delete-pod': deletePod,
-    'kill-container': killContainer,
+    'kill-container': killContainerVerb,
   },
 }
 
-export const daemonSetsWorkload: Workload = {
+export const daemonSetsWorkload: SimWorkload = {
   name: 'daemonsets',
   controllers: ['daemonset-controller', collector],
   verbs: {
     create: verb(
-      { name: names, strategy: ['shrink', 'surge'], isSelective: flag, minReadySeconds: [0, 1] },
+      { name: names, strategy: ['shrink', 'surge'], isSelective: eitherBoolean, minReadySeconds: [0, 1] },
       (user, { name, strategy, isSelective, minReadySeconds }) => {
         const shared = replicated(name, undefined, isSelective ? { nodeSelector: { daemon: 'yes' } } : {})
         return user.create(daemonSets, name, {
@@ -268,11 +272,11 @@ export const daemonSetsWorkload: Workload = {
 }
 
 export function taskOf(script: string): object {
-  const containers = [{ name: 'c', image: imageOf(1), command: ['sh', '-c', script] }]
+  const containers = [{ name: 'c', image: sampleImageOf(1), command: ['sh', '-c', script] }]
   return { spec: { containers, restartPolicy: 'Never', terminationGracePeriodSeconds: 2 } }
 }
 
-export const jobsWorkload: Workload = {
+export const jobsWorkload: SimWorkload = {
   name: 'jobs',
   controllers: [
     'job-controller',
@@ -297,7 +301,7 @@ export const jobsWorkload: Workload = {
           spec: { ...rest, ...(limit !== 'none' && { [limit]: 2 }), template: taskOf(script) },
         }),
     ),
-    suspend: verb({ index: indexes, suspend: flag }, (user, { index, suspend }) =>
+    suspend: verb({ index: indexes, suspend: eitherBoolean }, (user, { index, suspend }) =>
       user.withOne(jobs, index, ({ metadata }) => user.patch(jobs, metadata.name, { spec: { suspend } })),
     ),
     resize: verb({ index: indexes, parallelism: [1, 2, 3] }, (user, { index, parallelism }) =>
@@ -306,7 +310,7 @@ export const jobsWorkload: Workload = {
     'set-ttl': verb({ index: indexes, ttlSecondsAfterFinished: [0, 2, 3600] }, (user, { index, ...spec }) =>
       user.withOne(jobs, index, ({ metadata }) => user.patch(jobs, metadata.name, { spec })),
     ),
-    'create-external': verb({ suspend: flag }, (user, { suspend }) =>
+    'create-external': verb({ suspend: eitherBoolean }, (user, { suspend }) =>
       user.create(jobs, 'external', {
         spec: { suspend, managedBy: 'example.com/queue', template: taskOf('true') },
       }),
@@ -341,7 +345,7 @@ export const jobsWorkload: Workload = {
 }
 
 /** A simulation begins at 00:00:52, so both schedules are first due during its faults. */
-export const cronJobsWorkload: Workload = {
+export const cronJobsWorkload: SimWorkload = {
   name: 'cronjobs',
   controllers: ['cronjob-controller', 'job-controller', collector],
   verbs: {

@@ -66,14 +66,14 @@ import {
 } from './variants/owners.ts'
 import { containerVariants, schedulingVariants } from './variants/pods.ts'
 import { quotaVariants, serviceVariants, volumeVariants } from './variants/resources.ts'
-import type { Workload } from './workload.ts'
+import type { SimWorkload } from './workload.ts'
 
-function withVerbs(workload: Workload, verbs: Workload['verbs']): Workload {
+function withVerbs(workload: SimWorkload, verbs: SimWorkload['verbs']): SimWorkload {
   return { ...workload, verbs: { ...workload.verbs, ...verbs } }
 }
 
 /** For apiservers alone. Most of these do a controller's or a kubelet's work themselves. */
-export const requestWorkloads: readonly Workload[] = [
+export const requestWorkloads: readonly SimWorkload[] = [
   objectsWorkload,
   podRequestsWorkload,
   allocationsWorkload,
@@ -84,7 +84,7 @@ export const requestWorkloads: readonly Workload[] = [
 ]
 
 /** For a cluster with controllers, a scheduler and simulated kubelets. Real clusters get no variants. */
-export const clusterWorkloads: readonly Workload[] = [
+export const clusterWorkloads: readonly SimWorkload[] = [
   {
     ...withVerbs(replicaSetsWorkload, { 'keep-pod': keepPod, 'replace-owner': replaceOwner }),
     variants: replicaSetVariants,
@@ -118,7 +118,7 @@ export const clusterWorkloads: readonly Workload[] = [
 ]
 
 /** For a cluster on the model API, which also has a CSI driver and in which minutes pass quickly. */
-export const modelWorkloads: readonly Workload[] = [
+export const modelWorkloads: readonly SimWorkload[] = [
   ...clusterWorkloads,
   csiWorkload,
   outagesWorkload,
@@ -131,4 +131,4 @@ export const modelWorkloads: readonly Workload[] = [
   networkPoliciesWorkload,
 ]
 
-export const workloads: readonly Workload[] = [...requestWorkloads, ...modelWorkloads]
+export const simWorkloads: readonly SimWorkload[] = [...requestWorkloads, ...modelWorkloads]

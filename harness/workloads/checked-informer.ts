@@ -8,17 +8,17 @@ import {
   runReflector,
   type SelectorOptions,
 } from '../../lib/client/index.ts'
-import { revisionOf, type Stored } from '../../lib/client/model/object-log.ts'
-import { Selection } from '../../lib/client/model/read-model.ts'
+import { storeRevisionOf, type LoggedObject } from '../../lib/client/model/object-log.ts'
+import { ModelSelection } from '../../lib/client/model/read-model.ts'
 import { describeObject, listProblem, WatchCheck } from '../checkers/audit/read-checks.ts'
-import type { User } from './user.ts'
+import type { SimUser } from './user.ts'
 
 /** How long the informer runs before its pause. That is enough for a first list, unless a fault delays it. */
 const beforePauseMs = 100
 
 /** With `pauseMs`, the informer stops for that long and then resumes with its cache, as in a new leader. */
 export async function inform(
-  user: User,
+  user: SimUser,
   kind: Kind,
   selectors: SelectorOptions,
   pauseMs?: number,
@@ -26,12 +26,12 @@ export async function inform(
   const { platform, objects, signal, check, expect } = user.context
   const name = `an informer of ${kind.resource} with ${JSON.stringify(selectors)}`
   const fail = (problem: unknown): void => check('informers', name, () => String(problem))
-  const selection = new Selection(objects, { kind, namespace: user.namespace || undefined }, selectors)
-  const cache = new Cache<Stored>({ onHandlerError: fail })
+  const selection = new ModelSelection(objects, { kind, namespace: user.namespace || undefined }, selectors)
+  const cache = new Cache<LoggedObject>({ onHandlerError: fail })
   const handled = handleChanges(cache, fail)
   let events: WatchCheck | undefined
   let floor = 0
-  const target: ReflectorTarget<Stored> = {
+  const target: ReflectorTarget<LoggedObject> = {
     replace: (items, resourceVersion) => {
       const window = { floor, ceiling: Infinity }
       check('informers', name, () => {
@@ -41,7 +41,7 @@ export async function inform(
       cache.replace(items, resourceVersion)
     },
     apply: (event) => {
-      if (event.type !== 'BOOKMARK') floor = Math.max(floor, revisionOf(event.object))
+      if (event.type !== 'BOOKMARK') floor = Math.max(floor, storeRevisionOf(event.object))
       check('informers', name, () => events?.check(event, Infinity))
       const isSynced = cache.hasSynced() || (event.type === 'BOOKMARK' && event.isInitialEventsEnd)
       cache.apply(event)
@@ -50,11 +50,11 @@ export async function inform(
     },
   }
   const client = user.api.resource(kind, user.namespace || undefined)
-  const resourceVersionOf = ({ metadata }: Stored): string => metadata.resourceVersion
+  const resourceVersionOf = ({ metadata }: LoggedObject): string => metadata.resourceVersion
   const options = { name, client, selectors, target, resourceVersionOf }
   expect(() => {
     const stored = selection.listAt(Infinity)
-    const isComplete = (copy: readonly Stored[]): boolean =>
+    const isComplete = (copy: readonly LoggedObject[]): boolean =>
       copy.length === stored.length && stored.every((object) => copy.some((each) => deepEqual(each, object)))
     const isCurrent = cache.hasSynced() && isComplete(cache.list()) && isComplete([...handled.values()])
     return isCurrent ? undefined : `${name} is behind`
@@ -77,15 +77,18 @@ export async function inform(
 }
 
 /** Returns the copy that a handler builds from its notifications. */
-function handleChanges(cache: Cache<Stored>, fail: (problem: string) => void): ReadonlyMap<string, Stored> {
-  const handled = new Map<string, Stored>()
-  const handle = (previous: Stored | undefined, next: Stored | undefined, key: string): void => {
+function handleChanges(
+  cache: Cache<LoggedObject>,
+  fail: (problem: string) => void,
+): ReadonlyMap<string, LoggedObject> {
+  const handled = new Map<string, LoggedObject>()
+  const handle = (previous: LoggedObject | undefined, next: LoggedObject | undefined, key: string): void => {
     const known = handled.get(key)
     const isUpdate =
       previous &&
       next &&
       previous.metadata.uid === next.metadata.uid &&
-      revisionOf(next) > revisionOf(previous)
+      storeRevisionOf(next) > storeRevisionOf(previous)
     if (
       known?.metadata.uid !== previous?.metadata.uid ||
       (previous && next && !(isUpdate && known === previous))

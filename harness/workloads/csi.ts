@@ -10,13 +10,13 @@ import { valueAt } from '../../lib/api/meta/json.ts'
 import { csiNodes } from '../../lib/api/storage/csi-node.ts'
 import { uniqueVolumeName } from '../../lib/api/storage/csi-volumes.ts'
 import { storageClasses } from '../../lib/api/storage/storage-class.ts'
-import type { Write } from '../../lib/client/model/api-backend.ts'
+import type { ApiWrite } from '../../lib/client/model/api-backend.ts'
 import type { ObjectLog } from '../../lib/client/model/object-log.ts'
 import { csiClass } from '../checkers/invariants/workload-names.ts'
 import { indexes } from './applications.ts'
-import { claimSpec, templateOf } from './manifests.ts'
-import type { User } from './user.ts'
-import { flag, verb, type Workload } from './workload.ts'
+import { claimSpec, sampleTemplateOf } from './manifests.ts'
+import type { SimUser } from './user.ts'
+import { eitherBoolean, verb, type SimWorkload } from './workload.ts'
 
 interface ClaimUse {
   readonly claimName: string
@@ -31,7 +31,7 @@ const driverDown = 'example.com/driver-down'
 const names = ['csi-a', 'csi-a', 'csi-b']
 const nodeNames = ['csi-1', 'csi-2']
 
-export const csiWorkload: Workload = {
+export const csiWorkload: SimWorkload = {
   name: 'csi',
   controllers: [
     'persistentvolume-binder-controller',
@@ -46,9 +46,9 @@ export const csiWorkload: Workload = {
     await user.ensure(storageClasses, csiClass, { provisioner: driver, allowVolumeExpansion: true })
   },
   verbs: {
-    use: verb({ claimName: names, nodeName: nodeNames, replaces: flag }, useClaim),
+    use: verb({ claimName: names, nodeName: nodeNames, replaces: eitherBoolean }, useClaim),
     // A second node wants the volume so soon that a cache may still lack the volume's first attachment.
-    move: verb({ afterMs: [30, 300], replaces: flag }, async (user, { afterMs, replaces }) => {
+    move: verb({ afterMs: [30, 300], replaces: eitherBoolean }, async (user, { afterMs, replaces }) => {
       const claimName = `csi-moved-${user.serial}`
       await useClaim(user, { claimName, nodeName: 'csi-2', replaces: false })
       await user.sleep(afterMs)
@@ -113,19 +113,19 @@ export const csiWorkload: Workload = {
 }
 
 /** Whether the model's driver fails this request. */
-export function isDriverDown(objects: ObjectLog, { subresource, body }: Write): boolean {
+export function isDriverDown(objects: ObjectLog, { subresource, body }: ApiWrite): boolean {
   if (subresource !== 'storage') return false
   const volume = objects.get(persistentVolumes, String(valueAt(body, ['request', 'volumeId'])))
   return volume?.metadata.annotations?.[driverDown] !== undefined
 }
 
-async function deleteAllPods(user: User): Promise<void> {
+async function deleteAllPods(user: SimUser): Promise<void> {
   for (const { metadata } of user.all(pods)) await user.delete(pods, metadata.name, { gracePeriodSeconds: 0 })
 }
 
-async function useClaim(user: User, { claimName, nodeName, replaces }: ClaimUse): Promise<void> {
+async function useClaim(user: SimUser, { claimName, nodeName, replaces }: ClaimUse): Promise<void> {
   await user.ensure(persistentVolumeClaims, claimName, { spec: claimSpec(csiClass) })
   if (replaces) await deleteAllPods(user)
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName } }]
-  await user.create(pods, '', { ...templateOf('user', 1, { nodeName, volumes }) })
+  await user.create(pods, '', { ...sampleTemplateOf('user', 1, { nodeName, volumes }) })
 }

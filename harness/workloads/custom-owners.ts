@@ -9,8 +9,8 @@ import type { OwnerReference } from '../../lib/api/types.ts'
 import { widgetDefinition, widgets } from '../../lib/client/model/widgets.ts'
 import { collector } from './applications.ts'
 import { hold } from './manifests.ts'
-import type { User } from './user.ts'
-import { flag, rarely, verb, type Workload } from './workload.ts'
+import type { SimUser } from './user.ts'
+import { eitherBoolean, rarely, verb, type SimWorkload } from './workload.ts'
 
 interface Chain {
   readonly kinds: string
@@ -22,7 +22,7 @@ interface Chain {
 
 const kindOf = (name: string) => (name === 'widget' ? widgets : anyKind(configMaps))
 
-export const customOwnersWorkload: Workload = {
+export const customOwnersWorkload: SimWorkload = {
   name: 'custom-owners',
   controllers: [collector],
   verbs: {
@@ -31,7 +31,7 @@ export const customOwnersWorkload: Workload = {
         kinds: ['map widget', 'widget map', 'widget widget', 'map map widget', 'map widget map'],
         lifeMs: [0, 300, 2000],
         propagationPolicy: ['Orphan', 'Foreground', 'Background'],
-        blocks: flag,
+        blocks: eitherBoolean,
         isHeld: rarely,
       },
       deleteChain,
@@ -51,7 +51,7 @@ export const customOwnersWorkload: Workload = {
 
 /** Each object of the chain owns the next one, and the first is deleted after `lifeMs`. */
 async function deleteChain(
-  user: User,
+  user: SimUser,
   { kinds, lifeMs, propagationPolicy, blocks, isHeld }: Chain,
 ): Promise<void> {
   await user.ensure(customResourceDefinitions, 'widgets.example.com', { spec: widgetDefinition.spec })

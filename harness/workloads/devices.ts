@@ -7,9 +7,9 @@ import { resourceClaimTemplates } from '../../lib/api/resource/resource-claim-te
 import { resourceSlices } from '../../lib/api/resource/resource-slice.ts'
 import { volumeAttributesClasses } from '../../lib/api/storage/volume-attributes-class.ts'
 import { indexes } from './applications.ts'
-import { claimSpec, templateOf } from './manifests.ts'
-import type { User } from './user.ts'
-import { flag, verb, type Workload } from './workload.ts'
+import { claimSpec, sampleTemplateOf } from './manifests.ts'
+import type { SimUser } from './user.ts'
+import { eitherBoolean, verb, type SimWorkload } from './workload.ts'
 
 const driver = 'gpu.example.com'
 const fabricDriver = 'fabric.example.com'
@@ -20,19 +20,19 @@ const wanting = (count: number, deviceClassName = 'gpu') => ({
 const classOf = (name: string) => ({
   spec: { selectors: [{ cel: { expression: `device.driver == "${name}"` } }] },
 })
-const createPod = (user: User, claim: object, index = 0) =>
+const createPod = (user: SimUser, claim: object, index = 0) =>
   user.create(pods, `gpu-${user.serial}-${index}`, {
-    ...templateOf('gpu', 1, { resourceClaims: [{ name: 'gpu', ...claim }] }),
+    ...sampleTemplateOf('gpu', 1, { resourceClaims: [{ name: 'gpu', ...claim }] }),
   })
 
-function taintFirst(user: User, effect: string): Promise<unknown> {
+function taintFirst(user: SimUser, effect: string): Promise<unknown> {
   const taints = [{ key: 'hot', effect, timeAdded: '2026-01-01T00:00:00Z' }]
   const devices = devicesOf(3).map((device, index) => (index === 0 ? { ...device, taints } : device))
   return user.patch(resourceSlices, 'rack', { spec: { devices } })
 }
 
 /** Pods on all nodes compete for three network-attached devices, and for one that must be attached first. */
-export const devicesWorkload: Workload = {
+export const devicesWorkload: SimWorkload = {
   name: 'devices',
   controllers: [
     'resourceclaim-controller',
@@ -75,7 +75,7 @@ export const devicesWorkload: Workload = {
       const devices = [{ driver: fabricDriver, pool: 'rack', device: 'link', conditions }]
       await user.patch(resourceClaims, 'fabric', { status: { devices } }, 'status')
     }),
-    'delete-pod': verb({ index: indexes, isForced: flag }, (user, { index, isForced }) =>
+    'delete-pod': verb({ index: indexes, isForced: eitherBoolean }, (user, { index, isForced }) =>
       user.withOne(pods, index, ({ metadata }) =>
         user.delete(pods, metadata.name, isForced ? { gracePeriodSeconds: 0 } : {}),
       ),
@@ -99,7 +99,7 @@ export const devicesWorkload: Workload = {
   },
 }
 
-export const attributesWorkload: Workload = {
+export const attributesWorkload: SimWorkload = {
   name: 'attributes',
   controllers: ['volumeattributesclass-protection-controller', 'persistentvolumeclaim-protection-controller'],
   verbs: {

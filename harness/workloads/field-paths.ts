@@ -6,7 +6,7 @@ import type { KubeObject } from '../../lib/api/kind.ts'
 import { fieldOf, isArray, type JsonObject, trusted, withValueAt } from '../../lib/api/meta/json.ts'
 
 /** Sets each field. `null` removes one. */
-export function edited(object: KubeObject, fields: JsonObject): KubeObject {
+export function withFieldsSet(object: KubeObject, fields: JsonObject): KubeObject {
   let result: unknown = object
   for (const [field, value] of Object.entries(fields))
     result = replaced(result, pathOf(object.kind, field), value ?? undefined)

@@ -10,9 +10,9 @@ import { isNotFound } from '../../lib/api/meta/status.ts'
 import { serviceCIDRs } from '../../lib/api/networking/service-cidr.ts'
 import { priorityClasses } from '../../lib/api/scheduling/priority-class.ts'
 import { storageClasses } from '../../lib/api/storage/storage-class.ts'
-import { collector, deletePod, indexes, killContainer, relabel, scale } from './applications.ts'
-import { claimSpec, imageOf, replicated, templateOf, versions } from './manifests.ts'
-import { flag, type Verb, verb, type Workload } from './workload.ts'
+import { collector, deletePod, indexes, killContainerVerb, relabel, scaleVerb } from './applications.ts'
+import { claimSpec, sampleImageOf, replicated, sampleTemplateOf, versions } from './manifests.ts'
+import { eitherBoolean, type WorkloadVerb, verb, type SimWorkload } from './workload.ts'
 
 const names = ['a', 'b', 'c']
 /** The first node is left alone, so that ordinary pods always fit somewhere. */
@@ -25,11 +25,11 @@ const antiAffinity = {
   },
 }
 
-const cordon = verb({ node: laterNodes, unschedulable: flag }, (user, { node, unschedulable }) =>
+const cordon = verb({ node: laterNodes, unschedulable: eitherBoolean }, (user, { node, unschedulable }) =>
   user.patch(nodes, node, { spec: { unschedulable } }),
 )
 
-export const schedulingWorkload: Workload = {
+export const schedulingWorkload: SimWorkload = {
   name: 'scheduling',
   controllers: ['pod-garbage-collector-controller'],
   setUp: (user) => user.ensure(priorityClasses, 'high', { value: 100 }),
@@ -39,7 +39,7 @@ export const schedulingWorkload: Workload = {
         name: ['', '', ...names],
         count: [1, 3],
         cpu: ['3', '2', '1'],
-        isHigh: flag,
+        isHigh: eitherBoolean,
         needs: ['', '', 'port', 'apart', 'n2', 'gate', 'pinned', 'memory', 'ephemeral-storage'],
       },
       (user, { name, count, cpu, isHigh, needs }) => {
@@ -50,8 +50,8 @@ export const schedulingWorkload: Workload = {
           ['ephemeral-storage', 25],
         ]).get(needs)
         const requests = scale ? { [needs]: `${Number(cpu) * scale}Gi` } : { cpu }
-        const pod = templateOf(needs === 'apart' ? needs : 'any', 1, {
-          containers: [{ name: 'c', image: imageOf(1), resources: { requests }, ports }],
+        const pod = sampleTemplateOf(needs === 'apart' ? needs : 'any', 1, {
+          containers: [{ name: 'c', image: sampleImageOf(1), resources: { requests }, ports }],
           priorityClassName: isHigh ? 'high' : undefined,
           affinity: needs === 'apart' ? antiAffinity : undefined,
           nodeSelector: needs === 'n2' ? { 'kubernetes.io/hostname': needs } : undefined,
@@ -67,7 +67,7 @@ export const schedulingWorkload: Workload = {
     'label-and-select': verb({ node: laterNodes }, async (user, { node }) => {
       const nodeSelector = { [`example.com/label-${user.serial}`]: 'yes' }
       await user.patch(nodes, node, { metadata: { labels: nodeSelector } })
-      await user.create(pods, '', { ...templateOf('any', 1, { nodeSelector }) })
+      await user.create(pods, '', { ...sampleTemplateOf('any', 1, { nodeSelector }) })
     }),
     ungate: verb({ index: indexes }, (user, { index }) =>
       user.withOne(pods, index, ({ metadata }) =>
@@ -79,7 +79,7 @@ export const schedulingWorkload: Workload = {
   },
 }
 
-export const containersWorkload: Workload = {
+export const containersWorkload: SimWorkload = {
   name: 'containers',
   controllers: [],
   verbs: {
@@ -93,14 +93,14 @@ export const containersWorkload: Workload = {
         const [restartPolicy, script = ''] = program.split(':')
         const running = (container: string, text: string) => ({
           name: container,
-          image: imageOf(1),
+          image: sampleImageOf(1),
           command: ['sh', '-c', text],
         })
         const inits = {
           init: [running('i', 'sleep 1'), running('j', 'true')],
           sidecar: [{ ...running('i', 'serve'), restartPolicy: 'Always' }],
         }
-        const pod = templateOf(name, 1, {
+        const pod = sampleTemplateOf(name, 1, {
           restartPolicy,
           containers: [running('c', script), ...(extra === 'second' ? [running('d', script)] : [])],
           initContainers: extra === 'init' || extra === 'sidecar' ? inits[extra] : undefined,
@@ -119,7 +119,7 @@ export const containersWorkload: Workload = {
         const { name } = pod.metadata
         await user.delete(pods, name, { gracePeriodSeconds: 0 })
         await Promise.all([
-          user.create(pods, name, { ...templateOf(name) }),
+          user.create(pods, name, { ...sampleTemplateOf(name) }),
           user.context.nodes?.killContainer(pod),
         ])
       }),
@@ -129,11 +129,11 @@ export const containersWorkload: Workload = {
         .of(pods)
         .patch(
           name,
-          { spec: { containers: [{ name: 'c', image: imageOf(version) }] } },
+          { spec: { containers: [{ name: 'c', image: sampleImageOf(version) }] } },
           { type: 'strategic' },
         ),
     ),
-    'kill-container': killContainer,
+    'kill-container': killContainerVerb,
     reboot: verb({ node: ['n1', ...laterNodes] }, async (user, { node }) => user.context.nodes?.reboot(node)),
   },
 }
@@ -156,13 +156,13 @@ const taint = verb(
 )
 
 /** Removes a taint before a brief toleration of it ends. */
-export const taintBriefly: Verb = verb({ node: laterNodes }, async (user, { node }) => {
+export const taintBriefly: WorkloadVerb = verb({ node: laterNodes }, async (user, { node }) => {
   await taint.run(user, { node, effect: 'NoExecute' })
   await user.sleep(2000)
   await taint.run(user, { node, effect: '' })
 })
 
-export const nodesWorkload: Workload = {
+export const nodesWorkload: SimWorkload = {
   name: 'nodes',
   controllers: [
     'replicaset-controller',
@@ -186,7 +186,7 @@ export const nodesWorkload: Workload = {
     ),
     taint,
     cordon,
-    scale: scale(replicaSets),
+    scale: scaleVerb(replicaSets),
     register: verb({ node: bareNodes }, (user, { node }) =>
       user.create(nodes, node, { spec: { taints: [{ key: taintKey, effect: 'NoSchedule' }] } }),
     ),
@@ -201,7 +201,7 @@ export const nodesWorkload: Workload = {
       }
     }),
     'strand-pod': verb({ nodeName: ['n1', 'n2', 'n3', 'bare-1'] }, (user, { nodeName }) =>
-      user.create(pods, '', { ...templateOf('stranded', 1, { nodeName }) }),
+      user.create(pods, '', { ...sampleTemplateOf('stranded', 1, { nodeName }) }),
     ),
   },
   finish: async (user) => {
@@ -227,7 +227,7 @@ function volumeSpec(storageClassName: string, storage: string): object {
   }
 }
 
-export const volumesWorkload: Workload = {
+export const volumesWorkload: SimWorkload = {
   name: 'volumes',
   controllers: [
     'persistentvolume-binder-controller',
@@ -278,7 +278,9 @@ export const volumesWorkload: Workload = {
           claimName === ''
             ? { ephemeral: { volumeClaimTemplate: { spec: claimSpec(storageClass) } } }
             : { persistentVolumeClaim: { claimName } }
-        return user.create(pods, '', { ...templateOf('user', 1, { volumes: [{ name: 'data', ...source }] }) })
+        return user.create(pods, '', {
+          ...sampleTemplateOf('user', 1, { volumes: [{ name: 'data', ...source }] }),
+        })
       },
     ),
     'delete-claim': verb({ name: names }, (user, { name }) => user.delete(persistentVolumeClaims, name)),
@@ -294,14 +296,14 @@ export const volumesWorkload: Workload = {
 }
 
 /** Applies an exported Service with its Endpoints, which the controller's caches can see in either order. */
-export const importService: Verb = verb({}, async (user) => {
+export const importService: WorkloadVerb = verb({}, async (user) => {
   const name = `imported-${user.serial}`
   const labels = { 'endpoints.kubernetes.io/managed-by': 'endpoint-controller' }
   await user.create(services, name, { spec: { selector: { app: 'b' }, ports: [{ port: 80 }] } })
   await user.create(endpoints, name, { metadata: { labels } })
 })
 
-export const endpointsWorkload: Workload = {
+export const endpointsWorkload: SimWorkload = {
   name: 'endpoints',
   controllers: [
     'replicaset-controller',
@@ -335,9 +337,9 @@ export const endpointsWorkload: Workload = {
       if (step === 'delete') return user.delete(serviceCIDRs, 'extra')
       return user.create(services, 'extra', { spec: { clusterIP: '10.97.0.9', ports: [{ port: 80 }] } })
     }),
-    scale: scale(replicaSets),
+    scale: scaleVerb(replicaSets),
     'delete-pod': deletePod,
-    'kill-container': killContainer,
+    'kill-container': killContainerVerb,
     relabel,
   },
 }

@@ -1,13 +1,13 @@
 /** NetworkPolicies, and pods that follow them so closely that a kubelet can see the pod first. */
 import { pods } from '../../lib/api/core/pod.ts'
 import { networkPolicies } from '../../lib/api/networking/network-policy.ts'
-import { deletePod, killContainer } from './applications.ts'
-import { templateOf } from './manifests.ts'
-import { verb, type Workload } from './workload.ts'
+import { deletePod, killContainerVerb } from './applications.ts'
+import { sampleTemplateOf } from './manifests.ts'
+import { verb, type SimWorkload } from './workload.ts'
 
 const apps = ['a', 'b', 'c', 'd']
 
-export const networkPoliciesWorkload: Workload = {
+export const networkPoliciesWorkload: SimWorkload = {
   name: 'network-policies',
   controllers: [],
   verbs: {
@@ -15,11 +15,11 @@ export const networkPoliciesWorkload: Workload = {
       const spec = { podSelector: { matchLabels: { app } }, policyTypes: [direction] }
       await user.ensure(networkPolicies, app, { spec })
       await user.patch(networkPolicies, app, { spec })
-      await user.create(pods, '', { ...templateOf(app) })
+      await user.create(pods, '', { ...sampleTemplateOf(app) })
     }),
-    'create-pod': verb({ app: apps }, (user, { app }) => user.create(pods, '', { ...templateOf(app) })),
+    'create-pod': verb({ app: apps }, (user, { app }) => user.create(pods, '', { ...sampleTemplateOf(app) })),
     'delete-policy': verb({ app: apps }, (user, { app }) => user.delete(networkPolicies, app)),
     'delete-pod': deletePod,
-    'kill-container': killContainer,
+    'kill-container': killContainerVerb,
   },
 }

@@ -1,10 +1,10 @@
 /** Nodes that register and never send a heartbeat, with pods that no kubelet will finish. */
 import { nodes } from '../../lib/api/core/node.ts'
 import { pods } from '../../lib/api/core/pod.ts'
-import { outOfServiceTaint, silentZone, zoneLabel } from '../checkers/invariants/workload-names.ts'
+import { outOfServiceTaint, silentZone, workloadZoneLabel } from '../checkers/invariants/workload-names.ts'
 import { deletePod } from './applications.ts'
-import { templateOf } from './manifests.ts'
-import { verb, type Workload } from './workload.ts'
+import { sampleTemplateOf } from './manifests.ts'
+import { verb, type SimWorkload } from './workload.ts'
 
 const names = ['silent-1', 'silent-2', 'silent-3']
 /** The name of a node that registers late, and of its zone. */
@@ -13,7 +13,7 @@ const lateNode = 'late'
 const reserved = { key: 'example.com/reserved', effect: 'NoSchedule' }
 const tolerationSeconds = { never: 0, briefly: 3, always: undefined }
 
-export const outagesWorkload: Workload = {
+export const outagesWorkload: SimWorkload = {
   name: 'outages',
   controllers: ['taint-eviction-controller', 'pod-garbage-collector-controller'],
   verbs: {
@@ -21,7 +21,7 @@ export const outagesWorkload: Workload = {
       Promise.all(
         names.slice(0, count).map((name) =>
           user.ensure(nodes, name, {
-            metadata: { labels: { [zoneLabel]: silentZone } },
+            metadata: { labels: { [workloadZoneLabel]: silentZone } },
             spec: { taints: [reserved] },
             status: { conditions: ready === '' ? undefined : [{ type: 'Ready', status: ready }] },
           }),
@@ -34,7 +34,7 @@ export const outagesWorkload: Workload = {
         const tolerations = [
           { operator: 'Exists', effect: 'NoExecute', tolerationSeconds: tolerationSeconds[tolerates] },
         ]
-        const pod = templateOf('stranded', 1, { nodeName, tolerations })
+        const pod = sampleTemplateOf('stranded', 1, { nodeName, tolerations })
         const { metadata } = await user.create(pods, '', { ...pod })
         const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
         // Like a kubelet, it keeps the conditions of other writers.
@@ -44,11 +44,11 @@ export const outagesWorkload: Workload = {
     // A controller can see the pod long before its node.
     'join-with-pod': verb({}, async (user) => {
       await user.ensure(nodes, lateNode, {
-        metadata: { labels: { [zoneLabel]: lateNode } },
+        metadata: { labels: { [workloadZoneLabel]: lateNode } },
         spec: { taints: [reserved] },
       })
       const tolerations = [{ operator: 'Exists' }]
-      await user.create(pods, '', { ...templateOf('stranded', 1, { nodeName: lateNode, tolerations }) })
+      await user.create(pods, '', { ...sampleTemplateOf('stranded', 1, { nodeName: lateNode, tolerations }) })
     }),
     'shut-down': verb({ node: names }, async (user, { node }) => {
       const { metadata, spec } = await user.api.resource(nodes).get(node)
@@ -62,13 +62,13 @@ export const outagesWorkload: Workload = {
     'return-to-service': verb({}, async (user) => {
       const name = 'repaired'
       await user.create(nodes, name, {
-        metadata: { labels: { [zoneLabel]: lateNode } },
+        metadata: { labels: { [workloadZoneLabel]: lateNode } },
         spec: { taints: [reserved, { key: outOfServiceTaint, effect: 'NoExecute' }] },
       })
-      const pod = templateOf('stranded', 1, { nodeName: name, tolerations: [{ operator: 'Exists' }] })
+      const pod = sampleTemplateOf('stranded', 1, { nodeName: name, tolerations: [{ operator: 'Exists' }] })
       // Set the zone label here. The apiserver would copy it from the node, but the model of the API would
       // not.
-      const labels = { ...pod.metadata?.labels, [zoneLabel]: lateNode }
+      const labels = { ...pod.metadata?.labels, [workloadZoneLabel]: lateNode }
       await user.create(pods, name, { ...pod, metadata: { ...pod.metadata, labels } })
       await user.sleep(500)
       await user.patch(nodes, name, { spec: { taints: [reserved] } })

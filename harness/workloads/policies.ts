@@ -7,21 +7,21 @@ import { pods } from '../../lib/api/core/pod.ts'
 import { resourceQuotas } from '../../lib/api/core/resource-quota.ts'
 import { secrets } from '../../lib/api/core/secret.ts'
 import { serviceAccounts } from '../../lib/api/core/service-account.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 import { podDisruptionBudgets } from '../../lib/api/policy/pod-disruption-budget.ts'
 import { clusterRoles } from '../../lib/api/rbac/cluster-role.ts'
 import type { OwnerReference } from '../../lib/api/types.ts'
-import { collector, deletePod, indexes, killContainer, scale } from './applications.ts'
-import { hold, replicated, templateOf } from './manifests.ts'
+import { collector, deletePod, indexes, killContainerVerb, scaleVerb } from './applications.ts'
+import { hold, replicated, sampleTemplateOf } from './manifests.ts'
 import { evict } from './requests.ts'
-import type { User } from './user.ts'
-import { flag, rarely, verb, type Workload } from './workload.ts'
+import type { SimUser } from './user.ts'
+import { eitherBoolean, rarely, verb, type SimWorkload } from './workload.ts'
 
 const names = ['a', 'b', 'c', 'd']
 const ownerLists = ['a', 'a', 'b', 'a b', 'c', ''] as const
 
 /** An owner that never existed gets a made-up uid, as after a restore from a backup. */
-function ownersOf(user: User, list: string, self: string, blockOwnerDeletion: boolean): OwnerReference[] {
+function ownersOf(user: SimUser, list: string, self: string, blockOwnerDeletion: boolean): OwnerReference[] {
   // Owners sort before their dependents, which rules out cycles.
   const owners = list.split(' ').filter((name) => name !== '' && name < self)
   return owners.map((name) => {
@@ -30,12 +30,12 @@ function ownersOf(user: User, list: string, self: string, blockOwnerDeletion: bo
   })
 }
 
-export const ownershipWorkload: Workload = {
+export const ownershipWorkload: SimWorkload = {
   name: 'ownership',
   controllers: [collector],
   verbs: {
     create: verb(
-      { from: [0, 1, 2], owners: ownerLists, blocks: flag, isHeld: rarely },
+      { from: [0, 1, 2], owners: ownerLists, blocks: eitherBoolean, isHeld: rarely },
       async (user, { from, owners, blocks, isHeld }) => {
         for (const name of names.slice(from)) {
           const metadata = {
@@ -46,8 +46,10 @@ export const ownershipWorkload: Workload = {
         }
       },
     ),
-    'set-owners': verb({ name: names, owners: ownerLists, blocks: flag }, (user, { name, owners, blocks }) =>
-      user.patch(configMaps, name, { metadata: { ownerReferences: ownersOf(user, owners, name, blocks) } }),
+    'set-owners': verb(
+      { name: names, owners: ownerLists, blocks: eitherBoolean },
+      (user, { name, owners, blocks }) =>
+        user.patch(configMaps, name, { metadata: { ownerReferences: ownersOf(user, owners, name, blocks) } }),
     ),
     // The finalizer selects the policy of a later deletion by the garbage collector.
     'set-policy': verb(
@@ -55,14 +57,18 @@ export const ownershipWorkload: Workload = {
       (user, { name, finalizer }) =>
         user.of(configMaps).patch(name, { metadata: { finalizers: [finalizer] } }, { type: 'strategic' }),
     ),
-    'create-with-unknown-owner': verb({ hasMissingOwner: flag }, (user, { hasMissingOwner }) => {
+    'create-with-unknown-owner': verb({ hasMissingOwner: eitherBoolean }, (user, { hasMissingOwner }) => {
       const unknown = { apiVersion: 'unknown.example.com/v1', kind: 'Unknown', name: 'a', uid: 'unknown' }
       const missing = { apiVersion: 'v1', kind: 'ConfigMap', name: 'missing', uid: 'missing' }
       const ownerReferences = hasMissingOwner ? [missing, unknown] : [unknown]
       return user.create(configMaps, `foreign-${user.serial}`, { metadata: { ownerReferences } })
     }),
     delete: verb(
-      { name: ['a', ...names], propagationPolicy: ['Background', 'Foreground', 'Orphan'], isReplaced: flag },
+      {
+        name: ['a', ...names],
+        propagationPolicy: ['Background', 'Foreground', 'Orphan'],
+        isReplaced: eitherBoolean,
+      },
       async (user, { name, propagationPolicy, isReplaced }) => {
         await user.delete(configMaps, name, { propagationPolicy })
         if (isReplaced) await user.create(configMaps, name)
@@ -72,7 +78,7 @@ export const ownershipWorkload: Workload = {
 }
 
 /** For simulations, in which the watch on one kind can fall behind. */
-export function withHandOvers(workload: Workload): Workload {
+export function withHandOvers(workload: SimWorkload): SimWorkload {
   return {
     ...workload,
     verbs: {
@@ -94,7 +100,7 @@ export function withHandOvers(workload: Workload): Workload {
 
 const suffixes = ['x', 'y'] as const
 
-export const namespacesWorkload: Workload = {
+export const namespacesWorkload: SimWorkload = {
   name: 'namespaces',
   controllers: [
     'namespace-controller',
@@ -128,25 +134,27 @@ export const namespacesWorkload: Workload = {
   },
 }
 
-export const quotaWorkload: Workload = {
+export const quotaWorkload: SimWorkload = {
   name: 'quota',
   controllers: ['resourcequota-controller', 'replicaset-controller'],
   setUp: (user) => user.ensure(resourceQuotas, 'q', { spec: { hard: { pods: '3' } } }),
   checkSetUp: (user) => user.of(resourceQuotas).get('q', { resourceVersion: '0' }),
   verbs: {
     create: verb({ name: ['', ...names], count: [1, 3] }, (user, { name, count }) =>
-      Promise.all(Array.from({ length: count }, () => user.create(pods, name, { ...templateOf('single') }))),
+      Promise.all(
+        Array.from({ length: count }, () => user.create(pods, name, { ...sampleTemplateOf('single') })),
+      ),
     ),
     replicate: verb({ replicas: [2, 4] }, (user, { replicas }) =>
       user.create(replicaSets, 'a', { spec: replicated('a', replicas) }),
     ),
-    scale: scale(replicaSets),
+    scale: scaleVerb(replicaSets),
     'delete-pod': deletePod,
     'set-limit': verb({ pods: ['3', '2', '5'] }, (user, hard) =>
       user.patch(resourceQuotas, 'q', { spec: { hard } }),
     ),
     // This quota comes and goes, so objects can predate it.
-    'toggle-quota': verb({ isReplaced: flag }, async (user, { isReplaced }) => {
+    'toggle-quota': verb({ isReplaced: eitherBoolean }, async (user, { isReplaced }) => {
       const exists = user.all(resourceQuotas).some(({ metadata }) => metadata.name === 'secrets')
       if (exists) await user.delete(resourceQuotas, 'secrets')
       if (!exists || isReplaced)
@@ -168,7 +176,7 @@ const budgets = {
 
 const budgetSelector = { matchExpressions: [{ key: 'app', operator: 'In', values: ['a', 'single'] }] }
 
-export const disruptionWorkload: Workload = {
+export const disruptionWorkload: SimWorkload = {
   name: 'disruption',
   controllers: ['disruption-controller', 'replicaset-controller'],
   setUp: (user) => user.ensure(replicaSets, 'a', { spec: replicated('a', 3) }),
@@ -180,7 +188,7 @@ export const disruptionWorkload: Workload = {
     ),
     delete: verb({}, (user) => user.delete(podDisruptionBudgets, 'budget')),
     'create-pod': verb({ hasMissingOwner: rarely }, (user, { hasMissingOwner }) => {
-      const { metadata, spec } = templateOf('single')
+      const { metadata, spec } = sampleTemplateOf('single')
       const missing = {
         apiVersion: 'apps/v1',
         kind: 'ReplicaSet',
@@ -194,7 +202,7 @@ export const disruptionWorkload: Workload = {
     // An eviction was charged almost two minutes ago, and its apiserver crashed before it deleted the pod.
     'fail-eviction': verb({ index: indexes, ageMs: [100_000, 115_000] }, (user, { index, ageMs }) =>
       user.withOne(pods, index, ({ metadata }) => {
-        const disruptedPods = { [metadata.name]: formatTime(user.context.platform.clock.wallMs() - ageMs) }
+        const disruptedPods = { [metadata.name]: formatApiTime(user.context.platform.clock.wallMs() - ageMs) }
         return user.patch(podDisruptionBudgets, 'budget', { status: { disruptedPods } }, 'status')
       }),
     ),
@@ -207,14 +215,14 @@ export const disruptionWorkload: Workload = {
           ),
       ),
     ),
-    scale: scale(replicaSets),
-    'kill-container': killContainer,
+    scale: scaleVerb(replicaSets),
+    'kill-container': killContainerVerb,
   },
 }
 
 const tokenIds = ['aaaaaa', 'bbbbbb'] as const
 
-export const credentialsWorkload: Workload = {
+export const credentialsWorkload: SimWorkload = {
   name: 'credentials',
   controllers: [
     'serviceaccount-token-controller',
@@ -238,14 +246,17 @@ export const credentialsWorkload: Workload = {
         type: 'kubernetes.io/service-account-token',
       })
     }),
-    'delete-account': verb({ name: ['a', 'b'], isReplaced: flag }, async (user, { name, isReplaced }) => {
-      await user.delete(serviceAccounts, name)
-      if (isReplaced) await user.create(serviceAccounts, name)
-    }),
+    'delete-account': verb(
+      { name: ['a', 'b'], isReplaced: eitherBoolean },
+      async (user, { name, isReplaced }) => {
+        await user.delete(serviceAccounts, name)
+        if (isReplaced) await user.create(serviceAccounts, name)
+      },
+    ),
     'set-bootstrap-token': verb({ id: tokenIds, seconds: [2, 3600] }, async (user, { id, seconds }) => {
       const system = user.in('kube-system')
       const name = `bootstrap-token-${id}`
-      const expiration = formatTime(user.context.platform.clock.wallMs() + seconds * 1000)
+      const expiration = formatApiTime(user.context.platform.clock.wallMs() + seconds * 1000)
       const texts = {
         'token-id': id,
         'token-secret': '0123456789abcdef',

@@ -5,13 +5,13 @@ import { priorityClasses } from '../../lib/api/scheduling/priority-class.ts'
 import type { PodSpec } from '../../lib/api/types.ts'
 import { protectedApp } from '../checkers/invariants/workload-names.ts'
 import { deletePod } from './applications.ts'
-import { imageOf, templateOf } from './manifests.ts'
-import type { User } from './user.ts'
-import { flag, verb, type Workload } from './workload.ts'
+import { sampleImageOf, sampleTemplateOf } from './manifests.ts'
+import type { SimUser } from './user.ts'
+import { eitherBoolean, verb, type SimWorkload } from './workload.ts'
 
 const nodeName = 'n2'
 
-export const preemptionWorkload: Workload = {
+export const preemptionWorkload: SimWorkload = {
   name: 'preemption',
   controllers: ['pod-garbage-collector-controller'],
   setUp: async (user) => {
@@ -21,7 +21,7 @@ export const preemptionWorkload: Workload = {
     })
   },
   verbs: {
-    fill: verb({ isProtectedOlder: flag }, async (user, { isProtectedOlder }) => {
+    fill: verb({ isProtectedOlder: eitherBoolean }, async (user, { isProtectedOlder }) => {
       for (const app of isProtectedOlder ? [protectedApp, 'other'] : ['other', protectedApp])
         await ensureHalfNodePod(user, app, {})
     }),
@@ -35,8 +35,8 @@ export const preemptionWorkload: Workload = {
   },
 }
 
-function ensureHalfNodePod(user: User, app: string, spec: Partial<PodSpec>): Promise<void> {
-  const containers = [{ name: 'c', image: imageOf(1), resources: { requests: { cpu: '2' } } }]
+function ensureHalfNodePod(user: SimUser, app: string, spec: Partial<PodSpec>): Promise<void> {
+  const containers = [{ name: 'c', image: sampleImageOf(1), resources: { requests: { cpu: '2' } } }]
   const nodeSelector = { 'kubernetes.io/hostname': nodeName }
-  return user.ensure(pods, app, { ...templateOf(app, 1, { containers, nodeSelector, ...spec }) })
+  return user.ensure(pods, app, { ...sampleTemplateOf(app, 1, { containers, nodeSelector, ...spec }) })
 }

@@ -3,8 +3,8 @@ import type { Kind } from '../../lib/api/kind.ts'
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
 import type { ApiObject, ListOptions, SelectorOptions } from '../../lib/client/index.ts'
 import { inform } from './checked-informer.ts'
-import type { User } from './user.ts'
-import { flag, rarely, type Verb, verb } from './workload.ts'
+import type { SimUser } from './user.ts'
+import { eitherBoolean, rarely, type WorkloadVerb, verb } from './workload.ts'
 
 /** Versions at the edges of the store, of a watch cache, and of a cache's window of recent changes. */
 const versions = ['unset', 'unset', 'any', 'store', 'ahead', 0, 1, 2, 3, 5, 9] as const
@@ -14,10 +14,10 @@ export function readVerbs<T extends ApiObject>(
   typed: Kind<T>,
   names: readonly string[],
   selectors: readonly string[],
-): Readonly<Record<string, Verb>> {
+): Readonly<Record<string, WorkloadVerb>> {
   const kind = anyKind(typed)
   const scope = { selector: ['', '', ...selectors], isClusterWide: rarely }
-  const scoped = (user: User, isClusterWide: boolean): User => (isClusterWide ? user.in('') : user)
+  const scoped = (user: SimUser, isClusterWide: boolean): SimUser => (isClusterWide ? user.in('') : user)
   return {
     get: verb({ name: names, version: versions }, (user, { name, version }) =>
       user.of(kind).get(name, { resourceVersion: versionOf(user, kind, version) }),
@@ -57,7 +57,7 @@ export function readVerbs<T extends ApiObject>(
         while (await stream.read());
       },
     ),
-    inform: verb({ ...scope, isClusterWide: flag }, async (user, { selector, isClusterWide }) =>
+    inform: verb({ ...scope, isClusterWide: eitherBoolean }, async (user, { selector, isClusterWide }) =>
       inform(scoped(user, isClusterWide), kind, selectorOf(selector)),
     ),
     'resume-informer': verb({ ...scope, pauseMs: [20, 400, 1500] }, async (user, values) =>
@@ -73,7 +73,7 @@ function selectorOf(text: string): SelectorOptions {
 
 /** The resourceVersion of a read. A number counts back through the kind's changes. */
 function versionOf(
-  { context: { objects } }: User,
+  { context: { objects } }: SimUser,
   kind: Kind,
   version: (typeof versions)[number],
 ): string | undefined {

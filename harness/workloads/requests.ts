@@ -12,10 +12,10 @@ import { anyKind } from '../../lib/api/meta/kind-definition.ts'
 import { podDisruptionBudgets } from '../../lib/api/policy/pod-disruption-budget.ts'
 import type { ApiObject, DeleteCallOptions } from '../../lib/client/index.ts'
 import { widgetDefinition, widgets } from '../../lib/client/model/widgets.ts'
-import { hold, replicated, templateOf } from './manifests.ts'
+import { hold, replicated, sampleTemplateOf } from './manifests.ts'
 import { readVerbs } from './read-verbs.ts'
-import type { User } from './user.ts'
-import { flag, rarely, type Verb, verb, type Workload } from './workload.ts'
+import type { SimUser } from './user.ts'
+import { eitherBoolean, rarely, type WorkloadVerb, verb, type SimWorkload } from './workload.ts'
 
 /** One name is a prefix of another. */
 const names = ['a', 'a', 'ab', 'b']
@@ -38,7 +38,7 @@ function preconditionOf(
 }
 
 /** The verbs that work alike for every kind. */
-function metadataVerbs<T extends ApiObject>(typed: Kind<T>): Readonly<Record<string, Verb>> {
+function metadataVerbs<T extends ApiObject>(typed: Kind<T>): Readonly<Record<string, WorkloadVerb>> {
   const kind = anyKind(typed)
   const aim = { name: names, age: ages, precondition: preconditions, dryRun: rarely }
   return {
@@ -96,7 +96,7 @@ const createConfigMap = verb(
     ),
 )
 
-export const objectsWorkload: Workload = {
+export const objectsWorkload: SimWorkload = {
   name: 'objects',
   controllers: [],
   setUp: (user) => user.ensure(namespaces, `${user.namespace}-2`),
@@ -118,7 +118,7 @@ export const objectsWorkload: Workload = {
         name: names,
         fieldManager: ['one', 'two'],
         key: ['x', 'y', 'x', 'y', 'not valid'],
-        force: flag,
+        force: eitherBoolean,
         dryRun: rarely,
       },
       (user, { name, key, ...options }) => {
@@ -138,7 +138,7 @@ export const objectsWorkload: Workload = {
 }
 
 /** Each endpoint must ignore the part that belongs to the other. */
-function writeVerb(kind: Kind): Verb {
+function writeVerb(kind: Kind): WorkloadVerb {
   return verb(
     { name: names, age: ages, endpoint: ['object', 'status'], replicas: [1, 2, 3, -1] },
     async (user, { name, age, endpoint, replicas }) => {
@@ -150,7 +150,7 @@ function writeVerb(kind: Kind): Verb {
   )
 }
 
-export const customResourcesWorkload: Workload = {
+export const customResourcesWorkload: SimWorkload = {
   name: 'custom-resources',
   controllers: [],
   setUp: (user) =>
@@ -166,7 +166,7 @@ export const customResourcesWorkload: Workload = {
   },
 }
 
-export const subresourcesWorkload: Workload = {
+export const subresourcesWorkload: SimWorkload = {
   name: 'subresources',
   controllers: [],
   verbs: {
@@ -175,17 +175,20 @@ export const subresourcesWorkload: Workload = {
     ),
     ...metadataVerbs(deployments),
     write: writeVerb(anyKind(deployments)),
-    scale: verb({ name: names, age: ages, replicas: [1, 2, 3], isConditional: flag }, (user, values) => {
-      const { name, age, replicas, isConditional } = values
-      const { resourceVersion } = (isConditional && user.recall(deployments, name, age)?.metadata) || {}
-      const scale = {
-        apiVersion: 'autoscaling/v1',
-        kind: 'Scale',
-        metadata: { name, resourceVersion },
-        spec: { replicas },
-      }
-      return user.of(deployments).updateSubresource(name, 'scale', scale)
-    }),
+    scale: verb(
+      { name: names, age: ages, replicas: [1, 2, 3], isConditional: eitherBoolean },
+      (user, values) => {
+        const { name, age, replicas, isConditional } = values
+        const { resourceVersion } = (isConditional && user.recall(deployments, name, age)?.metadata) || {}
+        const scale = {
+          apiVersion: 'autoscaling/v1',
+          kind: 'Scale',
+          metadata: { name, resourceVersion },
+          spec: { replicas },
+        }
+        return user.of(deployments).updateSubresource(name, 'scale', scale)
+      },
+    ),
   },
 }
 
@@ -200,7 +203,7 @@ function serviceSpec(type: string, nodePort: number): object {
   return { type, ports, externalName: type === 'ExternalName' ? 'example.com' : undefined }
 }
 
-export const allocationsWorkload: Workload = {
+export const allocationsWorkload: SimWorkload = {
   name: 'allocations',
   controllers: [],
   verbs: {
@@ -226,7 +229,7 @@ export const allocationsWorkload: Workload = {
 
 const quotaHard = { configmaps: '4' }
 
-export const admissionWorkload: Workload = {
+export const admissionWorkload: SimWorkload = {
   name: 'admission',
   controllers: [],
   setUp: async (user) => {
@@ -272,7 +275,7 @@ export const admissionWorkload: Workload = {
 const nodeNames = ['n1', 'n2'] as const
 const bindingTargets = ['Node/n1', 'Node/n1', 'Node/n2', 'Node/n2', 'Node/', 'Pod/n1']
 
-export const podRequestsWorkload: Workload = {
+export const podRequestsWorkload: SimWorkload = {
   name: 'pod-requests',
   controllers: [],
   setUp: (user) =>
@@ -281,10 +284,10 @@ export const podRequestsWorkload: Workload = {
     }),
   verbs: {
     create: verb(
-      { name: names, nodeName: ['', '', ...nodeNames], tier: tiers, isReady: flag, isGated: rarely },
+      { name: names, nodeName: ['', '', ...nodeNames], tier: tiers, isReady: eitherBoolean, isGated: rarely },
       async (user, { name, nodeName, tier, isReady, isGated }) => {
         const schedulingGates = isGated ? [{ name: 'example.com/gate' }] : undefined
-        const { spec } = templateOf('web')
+        const { spec } = sampleTemplateOf('web')
         await user.ensure(pods, name, {
           metadata: { labels: { app: 'web', tier } },
           spec: { ...spec, nodeName, schedulingGates },
@@ -312,7 +315,7 @@ export const podRequestsWorkload: Workload = {
     drain: verb({ count: [1, 2], pauseMs: [0, 1, 20] }, (user, { count, pauseMs }) =>
       Promise.all(
         Array.from({ length: count }, async () => {
-          const { name } = (await user.create(pods, '', { ...templateOf('web') })).metadata
+          const { name } = (await user.create(pods, '', { ...sampleTemplateOf('web') })).metadata
           await Promise.all([
             setRunning(user, name, 'True'),
             user.sleep(pauseMs).then(() => evict(user, name, {})),
@@ -332,13 +335,13 @@ export const podRequestsWorkload: Workload = {
   },
 }
 
-function setRunning(user: User, name: string, ready: string): Promise<unknown> {
+function setRunning(user: SimUser, name: string, ready: string): Promise<unknown> {
   const status = { phase: 'Running', conditions: [{ type: 'Ready', status: ready }], message: user.serial }
   return user.of(pods).patch(name, { status }, { type: 'strategic', subresource: 'status' })
 }
 
 export function evict(
-  user: User,
+  user: SimUser,
   name: string,
   preconditions: DeleteCallOptions['preconditions'],
 ): Promise<unknown> {

@@ -1,31 +1,31 @@
 /** Rules from which a layer builds the validation of its saved scenarios. */
 import {
-  choice,
+  choiceParameter,
   faultKinds,
   fieldsOfKind,
-  type Parameter,
+  type FaultParameter,
   processOrRole,
   triggers,
   wholeNumber,
 } from '../../lib/faults/fault.ts'
 
 /** @throws RangeError that names `path` */
-export type Rule = (value: unknown, path: string) => void
+export type ValueRule = (value: unknown, path: string) => void
 
-export function rule(expected: string, holds: (value: unknown) => boolean): Rule {
+export function rule(expected: string, holds: (value: unknown) => boolean): ValueRule {
   return (value, path) => {
     if (!holds(value))
       throw new RangeError(`${path} must be ${expected}, found ${JSON.stringify(value) ?? 'nothing'}`)
   }
 }
 
-const ruleOf = ({ expected, accepts }: Parameter<unknown>): Rule => rule(expected, accepts)
-export const oneOf = (choices: readonly unknown[]): Rule => ruleOf(choice(choices))
-export const matching = (expected: string, pattern: RegExp): Rule =>
+const ruleOf = ({ expected, accepts }: FaultParameter<unknown>): ValueRule => rule(expected, accepts)
+export const oneOf = (choices: readonly unknown[]): ValueRule => ruleOf(choiceParameter(choices))
+export const matching = (expected: string, pattern: RegExp): ValueRule =>
   rule(expected, (value) => typeof value === 'string' && pattern.test(value))
-export const between = (min: number, max: number): Rule => ruleOf(wholeNumber(min, max, []))
+export const between = (min: number, max: number): ValueRule => ruleOf(wholeNumber(min, max, []))
 export const optional =
-  (inner: Rule): Rule =>
+  (inner: ValueRule): ValueRule =>
   (value, path) =>
     value === undefined ? undefined : inner(value, path)
 
@@ -34,7 +34,7 @@ function fieldsOf(value: unknown, path: string): ReadonlyMap<string, unknown> {
   return new Map(Object.entries(value ?? {}))
 }
 
-export function record(rules: Readonly<Record<string, Rule>>): Rule {
+export function recordRule(rules: Readonly<Record<string, ValueRule>>): ValueRule {
   return (value, path) => {
     const fields = fieldsOf(value, path)
     for (const [name, check] of Object.entries(rules)) check(fields.get(name), `${path}.${name}`)
@@ -42,13 +42,13 @@ export function record(rules: Readonly<Record<string, Rule>>): Rule {
   }
 }
 
-export const hourMs = 3_600_000
-export const time = between(0, hourMs)
+export const scenarioMsMax = 3_600_000
+export const time = between(0, scenarioMsMax)
 
 function checkFault(value: unknown, path: string): void {
   const kind = fieldsOf(value, path).get('kind')
   const fields = Object.entries({ target: processOrRole, ...fieldsOfKind(String(kind)) })
-  record({
+  recordRule({
     kind: oneOf(Object.keys(faultKinds)),
     ...Object.fromEntries(fields.map(([name, parameter]) => [name, ruleOf(parameter)])),
     atMs: time,
@@ -57,7 +57,7 @@ function checkFault(value: unknown, path: string): void {
   })(value, path)
 }
 
-export function listOf(item: Rule): Rule {
+export function listRule(item: ValueRule): ValueRule {
   return (items, path) => {
     rule('a list', Array.isArray)(items, path)
     for (const [index, each] of Object.entries(items ?? [])) item(each, `${path}[${index}]`)
@@ -68,8 +68,8 @@ export function listOf(item: Rule): Rule {
 export function checkScenario(
   value: unknown,
   scopes: readonly string[],
-  own: Readonly<Record<string, Rule>>,
+  own: Readonly<Record<string, ValueRule>>,
 ): void {
   const seed = matching('a whole number in quotes', /^-?\d+$/)
-  record({ scope: oneOf(scopes), seed, ...own, schedule: listOf(checkFault) })(value, 'scenario')
+  recordRule({ scope: oneOf(scopes), seed, ...own, schedule: listRule(checkFault) })(value, 'scenario')
 }

@@ -12,12 +12,12 @@ import { pods } from '../../lib/api/core/pod.ts'
 import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
 import { controllerOf } from '../../lib/api/meta/owner.ts'
 import { indexes, strategies, taskOf, withImage } from './applications.ts'
-import { imageOf, replicated, templateOf } from './manifests.ts'
-import { type Verb, verb } from './workload.ts'
-import { parseTime } from '../../lib/api/meta/time.ts'
+import { sampleImageOf, replicated, sampleTemplateOf } from './manifests.ts'
+import { type WorkloadVerb, verb } from './workload.ts'
+import { parseApiTime } from '../../lib/api/meta/time.ts'
 
 /** Takes a pod out of its ReplicaSet, and scales that to zero. */
-export const keepPod: Verb = verb({ index: indexes }, (user, { index }) =>
+export const keepPod: WorkloadVerb = verb({ index: indexes }, (user, { index }) =>
   user.withOne(pods, index, async (pod) => {
     await user.patch(pods, pod.metadata.name, {
       metadata: { labels: { app: 'kept' }, ownerReferences: null },
@@ -30,19 +30,19 @@ export const keepPod: Verb = verb({ index: indexes }, (user, { index }) =>
  * Replaces a ReplicaSet, and creates a pod that both select. An earlier orphan makes the controller wait at
  * its barrier meanwhile, so it may then see the new pod together with the deleted owner.
  */
-export const replaceOwner: Verb = verb({ pauseMs: [20, 200] }, async (user, { pauseMs }) => {
+export const replaceOwner: WorkloadVerb = verb({ pauseMs: [20, 200] }, async (user, { pauseMs }) => {
   const name = `replaced-${user.serial}`
   const create = () => user.create(replicaSets, name, { spec: replicated(name, 2) })
   await create()
-  await user.create(pods, `${name}-early`, { ...templateOf(name) })
+  await user.create(pods, `${name}-early`, { ...sampleTemplateOf(name) })
   await user.sleep(pauseMs)
   await user.delete(replicaSets, name, { propagationPolicy: 'Background' })
   await create()
-  await user.create(pods, `${name}-late`, { ...templateOf(name) })
+  await user.create(pods, `${name}-late`, { ...sampleTemplateOf(name) })
 })
 
 /** Takes the completed Jobs from their CronJobs, and then turns their history off. */
-export const keepJobs: Verb = verb({}, async (user) => {
+export const keepJobs: WorkloadVerb = verb({}, async (user) => {
   // The first Jobs complete just after the full minute.
   const untilMs = 60_500 - (user.context.platform.clock.wallMs() % 60_000)
   if (untilMs < 10_000) await user.sleep(untilMs)
@@ -55,7 +55,7 @@ export const keepJobs: Verb = verb({}, async (user) => {
 })
 
 /** Decides to retain the claims after some of their pods are gone. */
-export const keepClaims: Verb = verb({}, async (user) => {
+export const keepClaims: WorkloadVerb = verb({}, async (user) => {
   const retaining = (whenDeleted: string): object => ({
     persistentVolumeClaimRetentionPolicy: { whenDeleted, whenScaled: 'Retain' },
   })
@@ -66,7 +66,7 @@ export const keepClaims: Verb = verb({}, async (user) => {
 })
 
 /** Scales down and up again, before the claims of the last ordinal have been deleted. */
-export const scaleBackUp: Verb = verb({}, async (user) => {
+export const scaleBackUp: WorkloadVerb = verb({}, async (user) => {
   for (const replicas of [2, 1, 2]) {
     const persistentVolumeClaimRetentionPolicy = { whenScaled: 'Delete' }
     await user.patch(statefulSets, 'a', { spec: { replicas, persistentVolumeClaimRetentionPolicy } })
@@ -75,16 +75,16 @@ export const scaleBackUp: Verb = verb({}, async (user) => {
 })
 
 /** A Job whose pod can come and go while a cache lags. Only the Job's status then records the success. */
-export const runOnce: Verb = verb({}, (user) =>
+export const runOnce: WorkloadVerb = verb({}, (user) =>
   user.create(jobs, `once-${user.serial}`, { spec: { template: taskOf('true') } }),
 )
 
 /** Extends the time to live of a finished Job just before it ends. */
-export const keepFinishedJob: Verb = verb({}, async (user) => {
+export const keepFinishedJob: WorkloadVerb = verb({}, async (user) => {
   const name = `kept-${user.serial}`
   await user.create(jobs, name, { spec: { template: taskOf('true'), ttlSecondsAfterFinished: 2 } })
   await user.sleep(1000)
-  const finishedMs = parseTime(
+  const finishedMs = parseApiTime(
     user.all(jobs).find(({ metadata }) => metadata.name === name)?.status.completionTime,
   )
   if (finishedMs === undefined) return
@@ -92,7 +92,7 @@ export const keepFinishedJob: Verb = verb({}, async (user) => {
   await user.patch(jobs, name, { spec: { ttlSecondsAfterFinished: 3600 } })
 })
 
-export const daemonSetRollouts: Readonly<Record<string, Verb>> = {
+export const daemonSetRollouts: Readonly<Record<string, WorkloadVerb>> = {
   'label-and-select': verb({}, async (user) => {
     const labels = { [`example.com/pool-${user.serial}`]: 'yes' }
     await user.create(daemonSets, 'pooled', { spec: replicated('pooled', undefined) })
@@ -106,7 +106,7 @@ export const daemonSetRollouts: Readonly<Record<string, Verb>> = {
     const updateStrategy = { rollingUpdate: { maxSurge: 0, maxUnavailable: 0, [limit]: 2 } }
     await user.create(daemonSets, 'paired', { spec: { ...replicated('paired', undefined), updateStrategy } })
     await user.sleep(1000)
-    await user.patch(daemonSets, 'paired', withImage(imageOf(2)))
+    await user.patch(daemonSets, 'paired', withImage(sampleImageOf(2)))
   }),
   // A healthy pod becomes available within milliseconds, so only a broken one keeps a rollout at its limit.
   'roll-to-broken': verb({ maxUnavailable: [1, 2] }, async (user, { maxUnavailable }) => {

@@ -1,31 +1,31 @@
 /** What the simulation does to StatefulSets, beyond the verbs that also run on real clusters. */
 import { statefulSets } from '../../lib/api/apps/stateful-set.ts'
 import { pods } from '../../lib/api/core/pod.ts'
-import { collector, deletePod, remove, scale } from './applications.ts'
-import { claimSpec, replicated, templateOf } from './manifests.ts'
+import { collector, deletePod, remove, scaleVerb } from './applications.ts'
+import { claimSpec, replicated, sampleTemplateOf } from './manifests.ts'
 import { withVariants } from './variants/variant.ts'
-import { type Verb, verb, type Workload } from './workload.ts'
+import { type WorkloadVerb, verb, type SimWorkload } from './workload.ts'
 
 /** Applies the action's variants to a set that exists. */
 const edit = verb({}, async (user) =>
   user.of(statefulSets).update(withVariants(await user.of(statefulSets).get('a'), user.variants)),
 )
 
-export const rolloutVerbs: Readonly<Record<string, Verb>> = {
+export const rolloutVerbs: Readonly<Record<string, WorkloadVerb>> = {
   edit,
   // A partition, a new template and the loss of a pod below the partition rarely coincide by chance.
   canary: verb({ partition: [1, 2], pauseMs: [300, 0] }, async (user, { partition, pauseMs }) => {
     const updateStrategy = { rollingUpdate: { partition } }
     await user.ensure(statefulSets, 'canary', { spec: { ...replicated('canary', 2), updateStrategy } })
     await user.sleep(300)
-    await user.patch(statefulSets, 'canary', { spec: { template: templateOf('canary', 2) } })
+    await user.patch(statefulSets, 'canary', { spec: { template: sampleTemplateOf('canary', 2) } })
     await user.sleep(pauseMs)
     await user.delete(pods, 'canary-0')
   }),
 }
 
 /** The claims never bind and the pods stay pending, which is enough to create, keep and delete claims. */
-export const claimTemplatesWorkload: Workload = {
+export const claimTemplatesWorkload: SimWorkload = {
   name: 'claim-templates',
   controllers: ['statefulset-controller', 'persistentvolumeclaim-protection-controller', collector],
   verbs: {
@@ -35,7 +35,7 @@ export const claimTemplatesWorkload: Workload = {
       return user.create(statefulSets, 'a', { spec })
     }),
     edit,
-    scale: scale(statefulSets),
+    scale: scaleVerb(statefulSets),
     delete: remove(statefulSets),
     'delete-pod': deletePod,
   },

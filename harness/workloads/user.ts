@@ -6,17 +6,17 @@ import { isAlreadyExists } from '../../lib/api/meta/status.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
 import type { ObjectMeta, Pod } from '../../lib/api/types.ts'
 import {
-  type ApiClient,
+  type ComponentClient,
   type ApiObject,
   type DeleteCallOptions,
   objectKey,
   type ResourceClient,
   type WriteOptions,
 } from '../../lib/client/index.ts'
-import type { ObjectLog, Stored } from '../../lib/client/model/object-log.ts'
+import type { ObjectLog, LoggedObject } from '../../lib/client/model/object-log.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import type { Problem } from '../checkers/audit/read-checks.ts'
+import type { ReadProblem } from '../checkers/audit/read-checks.ts'
 import { type Variant, withVariants } from './variants/variant.ts'
 
 /** A user without any permissions of its own. */
@@ -29,27 +29,27 @@ export interface UserContext {
   /** Aborts at the end of the run. */
   readonly signal: AbortSignal
   /** Reports a violation if `find` returns a problem once the log is up to date. */
-  readonly check: (checker: string, subject: string, find: () => Problem) => void
+  readonly check: (checker: string, subject: string, find: () => ReadProblem) => void
   /** Adds a condition that must hold at some time after the faults. */
-  readonly expect: (find: () => Problem) => void
+  readonly expect: (find: () => ReadProblem) => void
   /** A client of each apiserver as `guestName`. Absent unless the apiservers are simulated alone. */
   readonly guests?: {
-    readonly clients: readonly ApiClient[]
+    readonly clients: readonly ComponentClient[]
     /** The time before which every change has reached every cache. */
     readonly horizonMs: () => number
   }
   /** Acts on a simulated node. Absent in a real cluster. */
   readonly nodes?: {
-    readonly killContainer: (pod: Stored<Pod>) => Promise<void>
+    readonly killContainer: (pod: LoggedObject<Pod>) => Promise<void>
     readonly reboot: (name: string) => void
   }
 }
 
 type Fields = Readonly<Record<string, unknown>> & { readonly metadata?: ObjectMeta }
 
-export class User {
+export class SimUser {
   readonly context: UserContext
-  readonly api: ApiClient
+  readonly api: ComponentClient
   readonly namespace: string
   /** Unique to the action. A write that includes it can be distinguished from all others. */
   readonly serial: string
@@ -58,7 +58,7 @@ export class User {
 
   constructor(
     context: UserContext,
-    api: ApiClient,
+    api: ComponentClient,
     namespace: string,
     serial: string,
     variants: readonly Variant[] = [],
@@ -70,8 +70,8 @@ export class User {
     this.variants = variants
   }
 
-  in(namespace: string): User {
-    return new User(this.context, this.api, namespace, this.serial, this.variants)
+  in(namespace: string): SimUser {
+    return new SimUser(this.context, this.api, namespace, this.serial, this.variants)
   }
 
   of<T extends ApiObject>(kind: Kind<T>): ResourceClient<KubeObject, Persisted<KubeObject>> {
@@ -118,13 +118,13 @@ export class User {
   }
 
   /** The object as it was `age` changes ago, or when it was deleted. */
-  recall<T extends ApiObject>(kind: Kind<T>, name: string, age: number = 0): Stored<T> | undefined {
+  recall<T extends ApiObject>(kind: Kind<T>, name: string, age: number = 0): LoggedObject<T> | undefined {
     const history = this.context.objects.history(kind, objectKey(this.#scope(kind), name))
     const change = history[Math.max(0, history.length - 1 - age)]
     return change?.after ?? change?.before
   }
 
-  all<T extends ApiObject>(kind: Kind<T>): readonly Stored<T>[] {
+  all<T extends ApiObject>(kind: Kind<T>): readonly LoggedObject<T>[] {
     return this.context.objects.list(kind, this.#scope(kind))
   }
 
@@ -132,7 +132,7 @@ export class User {
   async withOne<T extends ApiObject>(
     kind: Kind<T>,
     index: number,
-    act: (object: Stored<T>) => Promise<unknown>,
+    act: (object: LoggedObject<T>) => Promise<unknown>,
   ): Promise<void> {
     const all = this.all(kind)
     const object = all[index % all.length]

@@ -2,22 +2,22 @@
 import { namespaces } from '../../lib/api/core/namespace.ts'
 import { serviceAccounts } from '../../lib/api/core/service-account.ts'
 import { ApiError, isNotFound } from '../../lib/api/meta/status.ts'
-import { type ApiClient, splitKey } from '../../lib/client/index.ts'
+import { type ComponentClient, splitKey } from '../../lib/client/index.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { DeadlineExceeded, sleep } from '../../lib/platform/clock.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
-import type { Problem } from '../checkers/audit/read-checks.ts'
-import { type Action, describeAction, variantsOf, verbOf, workloadsOf } from './actions.ts'
+import type { ReadProblem } from '../checkers/audit/read-checks.ts'
+import { type UserAction, describeAction, variantsOf, verbOf, workloadsOf } from './actions.ts'
 import { hold } from './manifests.ts'
 import { Abandoned } from './requests.ts'
-import { User, type UserContext } from './user.ts'
-import type { Workload } from './workload.ts'
+import { SimUser, type UserContext } from './user.ts'
+import type { SimWorkload } from './workload.ts'
 
 const retryMs = 250
 
 export interface UsersOptions extends Omit<UserContext, 'expect'> {
-  readonly clients: readonly ApiClient[]
-  readonly actions: readonly Action[]
+  readonly clients: readonly ComponentClient[]
+  readonly actions: readonly UserAction[]
   /** Each workload's namespace is this prefix followed by the workload's name. */
   readonly prefix: string
 }
@@ -28,7 +28,7 @@ export class Users {
   readonly #options: UsersOptions
   readonly #context: UserContext
   #actionCount = 0
-  readonly #expectations: (() => Problem)[] = []
+  readonly #expectations: (() => ReadProblem)[] = []
 
   constructor(options: UsersOptions) {
     this.#options = options
@@ -48,10 +48,10 @@ export class Users {
   }
 
   /** Starts each action at its time after `startMs`, or at once if that has passed. */
-  async act(startMs: number, actions: readonly Action[] = this.#options.actions): Promise<void> {
+  async act(startMs: number, actions: readonly UserAction[] = this.#options.actions): Promise<void> {
     const { platform, signal } = this.#options
     const { clock, log } = platform
-    const perform = async (action: Action): Promise<void> => {
+    const perform = async (action: UserAction): Promise<void> => {
       await sleep(clock, Math.max(0, startMs + action.atMs - clock.monotonicMs()), signal)
       log.info(describeAction(action))
       this.#actionCount += 1
@@ -91,13 +91,13 @@ export class Users {
   }
 
   /** What an action still expects, such as an informer that must catch up. */
-  findProblem(): Problem {
+  findProblem(): ReadProblem {
     return this.#expectations.map((find) => find()).find((problem) => problem !== undefined)
   }
 
-  #user(workload: string, index: number, serial: string, variants?: User['variants']): User {
+  #user(workload: string, index: number, serial: string, variants?: SimUser['variants']): SimUser {
     const { clients, prefix } = this.#options
-    return new User(
+    return new SimUser(
       this.#context,
       defined(clients[index % clients.length], 'a client'),
       `${prefix}${workload}`,
@@ -106,7 +106,7 @@ export class Users {
     )
   }
 
-  async #forEachWorkload(act: (user: User, workload: Workload) => Promise<unknown>): Promise<void> {
+  async #forEachWorkload(act: (user: SimUser, workload: SimWorkload) => Promise<unknown>): Promise<void> {
     await Promise.all(
       workloadsOf(this.#options.actions).map((workload) =>
         this.#repeat((attempt) => act(this.#user(workload.name, attempt, `setup-${attempt}`), workload)),

@@ -3,7 +3,7 @@ import type { Container, PodSpec } from '../../lib/api/types.ts'
 import { containerSpecOf, oomScoreAdjOf } from './container-spec.ts'
 import type { Image } from '../images/image-service.ts'
 import type { ContainerSpec } from '../runtime/oci-runtime.ts'
-import { containerOf, podOf, sandboxOf } from '../testing/pod-fixtures.ts'
+import { testContainer, podWithSpec, sandboxOf } from '../testing/pod-fixtures.ts'
 
 const image: Image = {
   id: 'sha256:abc',
@@ -28,10 +28,10 @@ function specOf(
   own: Image = image,
   mounts: ContainerSpec['mounts'] = [],
 ): ContainerSpec {
-  const container = containerOf('c', more)
+  const container = testContainer('c', more)
   return containerSpecOf({
     id: 'id',
-    pod: podOf({ ...spec, containers: [container] }),
+    pod: podWithSpec({ ...spec, containers: [container] }),
     container,
     kind: 'main',
     attempt: 0,
@@ -110,9 +110,11 @@ t.test('oom_score_adj follows the QoS class', async (t) => {
   const limited = {
     resources: { limits: { cpu: '1', memory: '100' }, requests: { cpu: '1', memory: '100' } },
   }
-  t.equal(oomScoreAdjOf(podOf({ containers: [containerOf('c', limited)] }), 100, 1000), -997)
-  t.equal(oomScoreAdjOf(podOf(), 0, 1000), 1000)
-  const burstable = podOf({ containers: [containerOf('c', { resources: { requests: { memory: '1' } } })] })
+  t.equal(oomScoreAdjOf(podWithSpec({ containers: [testContainer('c', limited)] }), 100, 1000), -997)
+  t.equal(oomScoreAdjOf(podWithSpec(), 0, 1000), 1000)
+  const burstable = podWithSpec({
+    containers: [testContainer('c', { resources: { requests: { memory: '1' } } })],
+  })
   t.equal(oomScoreAdjOf(burstable, 400, 1000), 600)
   t.equal(oomScoreAdjOf(burstable, 1000, 1000), 2)
   t.equal(oomScoreAdjOf(burstable, 0, 1000), 999)

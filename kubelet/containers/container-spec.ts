@@ -10,8 +10,8 @@ import { cpuPeriodUsDefault, cpuQuotaOf, cpuSharesOf, podGroupPath } from '../po
 import { ContainerConfigError, type EnvVariable, expander } from './environment.ts'
 import type { Image } from '../images/image-service.ts'
 import { formatReference, parseReference } from '../images/reference.ts'
-import type { Sandbox } from '../network/pod-network.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { PodSandbox } from '../network/pod-network.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import type {
   ContainerDevice,
   ContainerKind,
@@ -28,11 +28,11 @@ import { sysctlsOf } from '../pods/sandbox-request.ts'
 
 export interface ContainerSpecInput {
   readonly id: string
-  readonly pod: Pod
+  readonly pod: KubeletPod
   readonly container: Container
   readonly kind: ContainerKind
   readonly attempt: number
-  readonly sandbox: Sandbox
+  readonly sandbox: PodSandbox
   readonly sharesPidsWith: ContainerSpec['sharesPidsWith']
   readonly image: Image
   readonly environment: readonly EnvVariable[]
@@ -226,7 +226,7 @@ export function resourceTextsOf({ resources }: Container): ResourceTexts {
 }
 
 export function containerResources(
-  pod: Pod,
+  pod: KubeletPod,
   container: Container,
   nodeMemoryBytes: number,
   cpuPeriodUs = cpuPeriodUsDefault,
@@ -246,7 +246,7 @@ export function containerResources(
 }
 
 /** −997 for Guaranteed and 1000 for BestEffort. Burstable gets 2 to 999, lower for larger memory requests. */
-export function oomScoreAdjOf(pod: Pod, requestBytes: number, nodeMemoryBytes: number): number {
+export function oomScoreAdjOf(pod: KubeletPod, requestBytes: number, nodeMemoryBytes: number): number {
   if ((pod.spec.priority ?? 0) >= 2_000_000_000) return -997
   const qos = qosClass(pod)
   if (qos === 'Guaranteed') return -997
@@ -255,7 +255,7 @@ export function oomScoreAdjOf(pod: Pod, requestBytes: number, nodeMemoryBytes: n
   return Math.min(999, Math.max(2, score))
 }
 
-function securityOf(pod: Pod, container: Container): ContainerSecurity {
+function securityOf(pod: KubeletPod, container: Container): ContainerSecurity {
   const own = container.securityContext
   const ofPod = pod.spec.securityContext
   const profile = own?.seccompProfile ?? ofPod.seccompProfile

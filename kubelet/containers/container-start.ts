@@ -7,9 +7,9 @@ import { NetworkError } from '../../lib/platform/network.ts'
 import { containerSpecOf } from './container-spec.ts'
 import { ContainerConfigError, containerEnvironment } from './environment.ts'
 import { runHook } from './lifecycle-hooks.ts'
-import type { Sandbox } from '../network/pod-network.ts'
-import { ephemeralContainersOf, type Waiting } from '../pods/pod-model.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { PodSandbox } from '../network/pod-network.ts'
+import { ephemeralContainersOf, type WaitingState } from '../pods/pod-model.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import type { ContainerKind, ContainerMount, ContainerSpec } from '../runtime/oci-runtime.ts'
 import { hostnameOf, hostsFile, utsHostnameOf, resolvConf } from '../volumes/pod-files.ts'
 import type { PodVolumes } from '../volumes/pod-volumes.ts'
@@ -17,11 +17,11 @@ import { withoutHookSecrets } from '../runtime/fake/hook-secrets.ts'
 import type { WorkerContext } from '../pods/worker-context.ts'
 
 export interface StartRequest {
-  readonly pod: Pod
+  readonly pod: KubeletPod
   readonly container: Container
   readonly kind: ContainerKind
   readonly attempt: number
-  readonly sandbox: Sandbox
+  readonly sandbox: PodSandbox
   readonly volumes: PodVolumes
   /** Resolves when the pod's volumes are ready, and rejects if their setup fails. */
   readonly volumesReady: () => Promise<void>
@@ -35,7 +35,7 @@ export type StartResult =
   /** The container is running, or has exited with StartError. */
   | { readonly hookFailure: string | undefined }
   /** The container could not be created. */
-  | { readonly waiting: Waiting; readonly isQuick: boolean }
+  | { readonly waiting: WaitingState; readonly isQuick: boolean }
 
 const holdPollMs = 50
 
@@ -186,7 +186,7 @@ async function pidSharingOf(
   return { containerId: found.id }
 }
 
-function utsHostname(pod: Pod, config: WorkerContext['config']): string {
+function utsHostname(pod: KubeletPod, config: WorkerContext['config']): string {
   return utsHostnameOf(pod, hostnameOf(pod, config.nodeName), config.clusterDomain ?? 'cluster.local')
 }
 

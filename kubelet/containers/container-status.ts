@@ -22,7 +22,7 @@ import {
   reportedRecord,
   shouldRestart,
 } from '../pods/pod-model.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import type { ContainerKind, ContainerRecord, ResolvedUser } from '../runtime/oci-runtime.ts'
 import { isSidecar } from '../../lib/api/core/pod-resources.ts'
 
@@ -32,7 +32,7 @@ export const pullErrorShownMs = 2000
 const podMessageBytesMax = 12 * 1024
 
 export interface ContainerStatusInput {
-  readonly pod: Pod
+  readonly pod: KubeletPod
   readonly observed: PodObservation
   readonly monotonicMs: number
   readonly phase: string

@@ -24,18 +24,18 @@ import { containerIdText } from './container-status.ts'
 import { podGroup } from '../pods/control-groups.ts'
 import { ensureImage } from './image-puller.ts'
 import type { PolicyGate } from '../network/policy-gate.ts'
-import type { Sandbox } from '../network/pod-network.ts'
-import { referenceTo } from '../pods/pod-events.ts'
+import type { PodSandbox } from '../network/pod-network.ts'
+import { podReferenceTo } from '../pods/pod-events.ts'
 import type {
   ContainerOperation,
   ContainerWork,
-  Failure,
+  AttemptFailure,
   ProbeState,
-  Replaced,
-  Waiting,
+  ReplacedContainer,
+  WaitingState,
 } from '../pods/pod-model.ts'
 import type { PodAction } from '../pods/pod-plan.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import { ContainerProbes } from '../probes/container-probes.ts'
 import type { ContainerRecord, ContainerResources, ResourceTexts } from '../runtime/oci-runtime.ts'
 import type { PodVolumes } from '../volumes/pod-volumes.ts'
@@ -50,8 +50,8 @@ export interface PodWorkerHandle {
   readonly volumes: PodVolumes
   readonly policyGate: PolicyGate
   /** `pod`, `sandbox` and `status` return the current values. */
-  readonly pod: () => Pod
-  readonly sandbox: () => Sandbox | undefined
+  readonly pod: () => KubeletPod
+  readonly sandbox: () => PodSandbox | undefined
   readonly status: () => PodStatus | undefined
   /** Resolves when the pod's volumes are ready, and rejects if their setup fails. */
   readonly loadVolumes: () => Promise<void>
@@ -82,8 +82,8 @@ export class ContainerWorker implements ContainerWork {
   #exit: { readonly containerId: string; readonly atMs: number } | undefined
   /** The image and resources that the backoffs apply to. */
   #backoffKey: Pick<ContainerRecord, 'image' | 'resources'> | undefined
-  #failure: Failure | undefined
-  #replaced: Replaced | undefined
+  #failure: AttemptFailure | undefined
+  #replaced: ReplacedContainer | undefined
 
   constructor(parent: PodWorkerHandle) {
     this.#parent = parent
@@ -114,11 +114,11 @@ export class ContainerWorker implements ContainerWork {
     return this.#exit?.atMs
   }
 
-  get failure(): Failure | undefined {
+  get failure(): AttemptFailure | undefined {
     return this.#failure
   }
 
-  get replaced(): Replaced | undefined {
+  get replaced(): ReplacedContainer | undefined {
     return this.#replaced
   }
 
@@ -210,7 +210,7 @@ export class ContainerWorker implements ContainerWork {
 
   async #pull(container: Container, attempt: number, signal: AbortSignal): Promise<void> {
     const pod = this.#parent.pod()
-    const reference = referenceTo(pod, container)
+    const reference = podReferenceTo(pod, container)
     for (const wanted of imagesOf(pod, container)) {
       const result = await ensureImage(this.#parent.context, { pod, container: wanted, reference, signal })
       if ('waiting' in result) return this.#fail(result.waiting, slowBackoff)
@@ -242,7 +242,7 @@ export class ContainerWorker implements ContainerWork {
         sandbox,
         volumes,
         volumesReady: loadVolumes,
-        reference: referenceTo(pod, container),
+        reference: podReferenceTo(pod, container),
         signal,
         hookSignal,
       }),
@@ -312,7 +312,7 @@ export class ContainerWorker implements ContainerWork {
       await killContainer(context, {
         record,
         container,
-        reference: referenceTo(this.#parent.pod(), container),
+        reference: podReferenceTo(this.#parent.pod(), container),
         podIP: this.#parent.sandbox()?.ip || context.config.address,
         message: messages[reason] ?? `Stopping container ${record.containerName}`,
         recordsSignals: this.#parent.pod().metadata.annotations?.[recordSignalsAnnotation] !== undefined,
@@ -324,7 +324,7 @@ export class ContainerWorker implements ContainerWork {
     }
   }
 
-  #fail(waiting: Waiting, limits: BackoffLimits): void {
+  #fail(waiting: WaitingState, limits: BackoffLimits): void {
     const nowMs = this.#parent.context.platform.clock.monotonicMs()
     this.#replaced = undefined
     this.#failure = { atMs: nowMs, backoff: nextBackoff(this.#failure?.backoff, nowMs, limits), waiting }
@@ -354,7 +354,7 @@ export class ContainerWorker implements ContainerWork {
         const count = (this.#probeCounts.get(name + result)?.count ?? 0) + 1
         this.#probeCounts.set(name + result, { container: container.name, probe_type: name, result, count })
         if (isSuccess && !isWarning) return
-        const reference = referenceTo(this.#parent.pod(), container)
+        const reference = podReferenceTo(this.#parent.pod(), container)
         const outcome = isWarning ? 'warning' : isUnknown ? 'errored and resulted in unknown state' : 'failed'
         context.events.eventFor(
           reference,
@@ -369,7 +369,7 @@ export class ContainerWorker implements ContainerWork {
 }
 
 /** A container's own image and those of its image volumes. */
-function imagesOf(pod: Pod, container: Container): readonly Container[] {
+function imagesOf(pod: KubeletPod, container: Container): readonly Container[] {
   const mounted = (pod.spec.volumes ?? [])
     .map(({ name, image }) =>
       image && container.volumeMounts?.some((mount) => mount.name === name)

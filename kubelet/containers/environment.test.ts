@@ -8,10 +8,10 @@ import {
   type EnvironmentSources,
   expander,
 } from './environment.ts'
-import { containerOf, podOf } from '../testing/pod-fixtures.ts'
+import { testContainer, podWithSpec } from '../testing/pod-fixtures.ts'
 
 const base: EnvironmentSources = {
-  pod: podOf(),
+  pod: podWithSpec(),
   facts: {
     podIPs: ['10.244.0.2'],
     hostIPs: ['192.168.0.1'],
@@ -33,7 +33,7 @@ function environment(
   more: Partial<Container>,
   sources: Partial<EnvironmentSources> = {},
 ): Readonly<Record<string, string>> {
-  const found = containerEnvironment(containerOf('c', more), { ...base, ...sources })
+  const found = containerEnvironment(testContainer('c', more), { ...base, ...sources })
   return Object.fromEntries(found.map(({ name, value }) => [name, value]))
 }
 
@@ -116,7 +116,7 @@ t.test('services of the namespace and the API server itself become variables', a
   t.equal(linked.MY_DB_SERVICE_PORT_HTTP, '80')
   t.equal(linked.MY_DB_PORT_80_TCP, 'tcp://10.96.0.7:80')
   t.notOk('OTHER_SERVICE_HOST' in linked)
-  const unlinked = environment({}, { services, pod: podOf({ enableServiceLinks: false }) })
+  const unlinked = environment({}, { services, pod: podWithSpec({ enableServiceLinks: false }) })
   t.notOk('MY_DB_SERVICE_HOST' in unlinked)
   t.equal(unlinked.KUBERNETES_SERVICE_HOST, '10.96.0.7')
 })
@@ -135,7 +135,7 @@ t.test('the downward API exposes dual-stack IPs and ephemeral storage', async (t
   const none = () => undefined
   const found = containerEnvironment(
     { name: 'c', env },
-    { pod: podOf(), facts, services: [], configMap: none, secret: none },
+    { pod: podWithSpec(), facts, services: [], configMap: none, secret: none },
   )
   t.same(
     found.map(({ value }) => value),

@@ -18,7 +18,7 @@ import type {
 import { messageOf } from '../../lib/platform/assert.ts'
 import { formatAddress } from '../../lib/platform/network.ts'
 import { envFileValue } from './env-file.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import { fromBase64 } from '../../lib/platform/encoding/base64.ts'
 
 export interface EnvVariable {
@@ -46,7 +46,7 @@ export interface PodFacts {
 }
 
 export interface EnvironmentSources {
-  readonly pod: Pod
+  readonly pod: KubeletPod
   readonly facts: PodFacts
   readonly services: readonly Service[]
   /** Returns undefined if the object does not exist. */
@@ -180,7 +180,7 @@ function keyOf(
     readonly name?: string | undefined
     readonly optional?: boolean | undefined
   },
-  pod: Pod,
+  pod: KubeletPod,
 ): string | undefined {
   const value = ownValue(data, reference.key)
   if (value !== undefined || reference.optional === true) return value
@@ -194,7 +194,7 @@ function ownValue(map: Readonly<Record<string, string>> | undefined, key: string
 }
 
 /** Resolves a downward API `fieldRef`. @throws ContainerConfigError */
-export function fieldValue(path: string, pod: Pod, facts: PodFacts): string {
+export function fieldValue(path: string, pod: KubeletPod, facts: PodFacts): string {
   const { metadata, spec } = pod
   const subscript = /^metadata\.(annotations|labels)\['(.*)'\]$/.exec(path)
   if (subscript?.[1] !== undefined) {
@@ -252,7 +252,7 @@ function quoted(text: string): string {
 export function resourceValue(
   selector: ResourceFieldSelector,
   container: Container,
-  pod: Pod,
+  pod: KubeletPod,
   facts: PodFacts,
 ): string {
   const all = [...(pod.spec.initContainers ?? []), ...pod.spec.containers]

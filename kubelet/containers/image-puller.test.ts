@@ -5,7 +5,7 @@ import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { pullDecision, pullPolicyOf } from './image-puller.ts'
 import type { Image } from '../images/image-service.ts'
 import { PullRecords } from '../images/pull-records.ts'
-import { containerOf } from '../testing/pod-fixtures.ts'
+import { testContainer } from '../testing/pod-fixtures.ts'
 import { SimulatedNode } from '../testing/simulated-node.ts'
 
 t.test('the policy decides between using, pulling and refusing', async (t) => {
@@ -21,9 +21,9 @@ t.test('a loaded skedia.local image is never pulled', async (t) => {
 })
 
 t.test('the default policy is Always for :latest and IfNotPresent otherwise', async (t) => {
-  t.equal(pullPolicyOf(containerOf('c', { image: 'nginx' })), 'Always')
-  t.equal(pullPolicyOf(containerOf('c', { image: 'nginx:1' })), 'IfNotPresent')
-  t.equal(pullPolicyOf(containerOf('c', { image: 'nginx', imagePullPolicy: 'Never' })), 'Never')
+  t.equal(pullPolicyOf(testContainer('c', { image: 'nginx' })), 'Always')
+  t.equal(pullPolicyOf(testContainer('c', { image: 'nginx:1' })), 'IfNotPresent')
+  t.equal(pullPolicyOf(testContainer('c', { image: 'nginx', imagePullPolicy: 'Never' })), 'Never')
 })
 
 t.test('a private image on the node serves only pods with credentials that have pulled it', async (t) => {
@@ -57,7 +57,7 @@ t.test('a private image on the node serves only pods with credentials that have 
     ['none', ''],
   ] as const
   for (const [name, secret] of cases) {
-    const containers = [containerOf('c', { image: 'example.com/app:1' })]
+    const containers = [testContainer('c', { image: 'example.com/app:1' })]
     await node.create(name, { containers, imagePullSecrets: [{ name: secret }] })
     await node.run(1000)
   }

@@ -9,8 +9,8 @@ import { type Image, ImageError } from '../images/image-service.ts'
 import { matchingCredentials, type PullLogin } from '../images/credentials.ts'
 import { parseReference } from '../images/reference.ts'
 import { localRegistry } from '../images/registry.ts'
-import type { Waiting } from '../pods/pod-model.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { WaitingState } from '../pods/pod-model.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import type { WorkerContext } from '../pods/worker-context.ts'
 
 export type PullPolicy = 'Always' | 'IfNotPresent' | 'Never'
@@ -37,12 +37,12 @@ export function pullPolicyOf(container: Container): PullPolicy {
 export async function ensureImage(
   context: WorkerContext,
   options: {
-    readonly pod: Pod
+    readonly pod: KubeletPod
     readonly container: Container
     readonly reference: ObjectReference
     readonly signal: AbortSignal
   },
-): Promise<{ readonly image: Image } | { readonly waiting: Waiting }> {
+): Promise<{ readonly image: Image } | { readonly waiting: WaitingState }> {
   const { container, pod, reference, signal } = options
   const name = container.image ?? ''
   const { events, host, platform } = context
@@ -94,7 +94,7 @@ export async function ensureImage(
 /** Whether the pod may use an image without asking its registry. */
 async function mayUse(
   context: WorkerContext,
-  pod: Pod,
+  pod: KubeletPod,
   { name, id }: { readonly name: string; readonly id: string },
   signal: AbortSignal,
 ): Promise<boolean> {
@@ -128,7 +128,7 @@ async function pullWith(
 /** The matching credentials from the pod's imagePullSecrets, most specific first, then the providers'. */
 async function credentialsFor(
   context: WorkerContext,
-  pod: Pod,
+  pod: KubeletPod,
   image: string,
   signal: AbortSignal,
 ): Promise<readonly PullLogin[]> {

@@ -12,7 +12,7 @@ import { isNotFound } from '../../lib/api/meta/status.ts'
 import type { Node } from '../../lib/api/persisted.ts'
 import { csiNodes } from '../../lib/api/storage/csi-node.ts'
 import type { CSINode, CSINodeDriver } from '../../lib/api/types.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Clock, Timer } from '../../lib/platform/clock.ts'
 import type { Log } from '../../lib/platform/log.ts'
@@ -31,7 +31,7 @@ export interface CsiRegistryOptions {
     readonly log: Log
     readonly network: Pick<Network, 'grpcChannel'>
   }
-  readonly client: ApiClient
+  readonly client: ComponentClient
   readonly nodeName: string
   readonly host: CsiHost
   readonly tasks: TaskGroup

@@ -20,22 +20,22 @@ import type {
   PersistentVolumeSpec,
   SecretReference,
 } from '../../lib/api/types.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import { grpcCodes } from '../../lib/platform/grpc.ts'
 import { toHex } from '../../lib/platform/encoding/hex.ts'
 import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import type { KubeletPlatform } from '../platform.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import { requestPodToken } from '../volumes/pod-token.ts'
-import { VolumeError } from '../volumes/volume-content.ts'
+import { VolumeSetupError } from '../volumes/volume-content.ts'
 import { RpcError } from '../rpc/socket-rpc.ts'
 import type { CsiHost, Publication } from './csi-host.ts'
 import type { CsiRegistry, RegisteredDriver } from './csi-registry.ts'
 
 export interface CsiVolumesOptions {
-  readonly client: ApiClient
+  readonly client: ComponentClient
   readonly nodeName: string
   readonly host: CsiHost
   readonly registry: CsiRegistry
@@ -45,7 +45,7 @@ export interface CsiVolumesOptions {
 
 /** A volume to be mounted for a pod. */
 export interface CsiMount {
-  readonly pod: Pod
+  readonly pod: KubeletPod
   /** The volume's name in the pod. */
   readonly volume: string
   /** The PersistentVolume's name, or the volume's name if it is inline. */
@@ -161,7 +161,7 @@ export class CsiVolumes {
   #driver(name: string): RegisteredDriver {
     const found = this.#options.registry.get(name)
     if (found === undefined)
-      throw new VolumeError(`driver name ${name} not found in the list of registered CSI drivers`)
+      throw new VolumeSetupError(`driver name ${name} not found in the list of registered CSI drivers`)
     return found
   }
 
@@ -175,7 +175,7 @@ export class CsiVolumes {
     const features = await this.#featuresOf(csi.driver, signal)
     const mode = mount.isEphemeral ? 'Ephemeral' : 'Persistent'
     if (!(features.volumeLifecycleModes ?? ['Persistent']).includes(mode))
-      throw new VolumeError(
+      throw new VolumeSetupError(
         `volume mode "${mode}" not supported by driver ${csi.driver}: its CSIDriver must name it in volumeLifecycleModes`,
       )
     const isAttached = !mount.isEphemeral && features.attachRequired !== false
@@ -278,17 +278,22 @@ export class CsiVolumes {
       const { status } = await client.resource(volumeAttachments).get(name, { signal })
       if (status.attached === true) return status.attachmentMetadata ?? {}
       const problem = status.attachError?.message
-      throw new VolumeError(
+      throw new VolumeSetupError(
         `volume "${specName}" is not attached to this node yet${problem === undefined ? '' : `: ${problem}`}`,
       )
     } catch (error) {
-      if (isNotFound(error)) throw new VolumeError(`volume "${specName}" is not attached to this node yet`)
+      if (isNotFound(error))
+        throw new VolumeSetupError(`volume "${specName}" is not attached to this node yet`)
       throw error
     }
   }
 
   /** The ServiceAccount tokens for the driver's `tokenRequests`, by audience. */
-  async #tokens(pod: Pod, { tokenRequests = [] }: CSIDriverSpec, signal: AbortSignal): Promise<TextMap> {
+  async #tokens(
+    pod: KubeletPod,
+    { tokenRequests = [] }: CSIDriverSpec,
+    signal: AbortSignal,
+  ): Promise<TextMap> {
     if (tokenRequests.length === 0) return {}
     const tokens = new Map<string, unknown>()
     for (const wanted of tokenRequests)

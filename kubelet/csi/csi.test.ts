@@ -10,8 +10,8 @@ import { toHex } from '../../lib/platform/encoding/hex.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { enumField, flag, int, repeated, text } from '../../lib/platform/encoding/protobuf/field.ts'
 import {
-  decodeMessage,
-  encodeMessage,
+  decodeSparseMessage,
+  encodeSparseMessage,
   many,
   map,
   type MessageTable,
@@ -20,7 +20,7 @@ import {
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { DraPlugins } from '../devices/dra-plugins.ts'
 import { CsiTestDriver, type TestDriverOptions } from '../testing/csi-test-driver.ts'
-import { podOf } from '../testing/pod-fixtures.ts'
+import { podWithSpec } from '../testing/pod-fixtures.ts'
 import { CsiRegistry } from './csi-registry.ts'
 import { type CsiMount, CsiVolumes } from './csi-volumes.ts'
 import { LinuxCsiHost } from './linux-csi-host.ts'
@@ -47,11 +47,11 @@ t.test('messages round-trip, omitting zero values and unknown fields', (t) => {
     kind: 'ONE',
     parts: [{ size: 5 * 1024 ** 4, on: true }, {}],
   }
-  t.same(decodeMessage(table, encodeMessage(table, message)), message)
-  t.same(decodeMessage({ parts: one(20, {}) }, encodeMessage(table, message)), {
+  t.same(decodeSparseMessage(table, encodeSparseMessage(table, message)), message)
+  t.same(decodeSparseMessage({ parts: one(20, {}) }, encodeSparseMessage(table, message)), {
     parts: {},
   })
-  t.equal(encodeMessage(table, { text: '', many: [], unknown: 1 }).length, 0)
+  t.equal(encodeSparseMessage(table, { text: '', many: [], unknown: 1 }).length, 0)
   t.end()
 })
 
@@ -105,7 +105,7 @@ const withoutAttaching = {
 }
 
 const mountOf = (podName: string): CsiMount => ({
-  pod: podOf({}, podName),
+  pod: podWithSpec({}, podName),
   volume: 'v',
   specName: 'pv-1',
   spec: { accessModes: ['ReadWriteOnce'], mountOptions: ['noatime'] },

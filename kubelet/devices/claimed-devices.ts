@@ -3,15 +3,15 @@
  * last pod on this node is done with it. A claim is recorded before its driver is called, so a crash leaks
  * nothing.
  */
-import { claimNameOf } from '../../lib/api/resource/pod-claims.ts'
+import { resourceClaimNameOf } from '../../lib/api/resource/pod-claims.ts'
 import { resourceClaims } from '../../lib/api/resource/resource-claim.ts'
 import type { Container } from '../../lib/api/types.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import { Semaphore } from '../../lib/platform/async/semaphore.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import { readState, writeDurableState } from '../state/state-files.ts'
 import type { DeviceGrant, PreparedDevice } from './messages.ts'
 
@@ -58,7 +58,7 @@ interface Use {
 }
 
 export interface ClaimedDevicesOptions {
-  readonly client: ApiClient
+  readonly client: ComponentClient
   readonly driver: (name: string) => DeviceDriver | undefined
   /** The file that records the claims. Simulated nodes have none. */
   readonly checkpoint: { readonly files: Files; readonly path: string } | undefined
@@ -85,9 +85,9 @@ export class ClaimedDevices {
    * For a new sandbox. The drivers are always asked, because a reboot undoes their work.
    * @throws ClaimError
    */
-  async prepare(pod: Pod, signal: AbortSignal): Promise<void> {
+  async prepare(pod: KubeletPod, signal: AbortSignal): Promise<void> {
     for (const entry of pod.spec.resourceClaims ?? []) {
-      const name = claimNameOf(pod, entry)
+      const name = resourceClaimNameOf(pod, entry)
       if (name === undefined)
         throw new ClaimError(`the ResourceClaim for "${entry.name}" has not been created`)
       if (name === null) continue
@@ -100,11 +100,11 @@ export class ClaimedDevices {
   }
 
   /** The prepared devices of the claims and requests that a container names. */
-  claimsOf(pod: Pod, container: Container): readonly ContainerClaim[] {
+  claimsOf(pod: KubeletPod, container: Container): readonly ContainerClaim[] {
     return (container.resources?.claims ?? [])
       .map(({ name, request }) => {
         const entry = pod.spec.resourceClaims?.find((one) => one.name === name)
-        const claimName = entry && claimNameOf(pod, entry)
+        const claimName = entry && resourceClaimNameOf(pod, entry)
         const use = this.#uses.find(
           ({ podUid, claim }) => podUid === pod.metadata.uid && claim.name === claimName,
         )
@@ -117,7 +117,7 @@ export class ClaimedDevices {
       .filter(isDefined)
   }
 
-  grantOf(pod: Pod, container: Container): DeviceGrant {
+  grantOf(pod: KubeletPod, container: Container): DeviceGrant {
     const names = this.claimsOf(pod, container).flatMap(({ devices }) =>
       devices.flatMap(({ cdiDeviceIds = [] }) => cdiDeviceIds),
     )
@@ -139,7 +139,7 @@ export class ClaimedDevices {
       }, signal)
   }
 
-  async #prepare(pod: Pod, name: string, signal: AbortSignal): Promise<void> {
+  async #prepare(pod: KubeletPod, name: string, signal: AbortSignal): Promise<void> {
     const { namespace, uid: podUid } = pod.metadata
     const { metadata, status } = await this.#options.client
       .resource(resourceClaims, namespace)

@@ -1,11 +1,11 @@
 /** Shows the health of a container's devices in its `allocatedResourcesStatus` (KEP-4680). */
 import type { Container, PodStatus, ResourceStatus } from '../../lib/api/types.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import type { WorkerContext } from '../pods/worker-context.ts'
 
 type Sources = Pick<WorkerContext, 'devices' | 'claims' | 'features'>
 
-export function withDeviceHealth(sources: Sources, pod: Pod, status: PodStatus): PodStatus {
+export function withDeviceHealth(sources: Sources, pod: KubeletPod, status: PodStatus): PodStatus {
   if (!sources.features.gates.ResourceHealthStatus) return status
   const byContainer = new Map(
     pod.spec.containers.map((container) => [container.name, resourcesOf(sources, pod, container)]),
@@ -20,7 +20,7 @@ export function withDeviceHealth(sources: Sources, pod: Pod, status: PodStatus):
 
 function resourcesOf(
   { devices, claims, features }: Sources,
-  pod: Pod,
+  pod: KubeletPod,
   container: Container,
 ): readonly ResourceStatus[] {
   const ofPlugins = (devices?.devicesOf(pod.metadata.uid, container.name) ?? []).map(({ resource, ids }) => ({

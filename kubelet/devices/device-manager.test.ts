@@ -3,7 +3,7 @@ import t, { type Test } from 'tap'
 import { sleep } from '../../lib/platform/clock.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
-import { containerOf, podOf } from '../testing/pod-fixtures.ts'
+import { testContainer, podWithSpec } from '../testing/pod-fixtures.ts'
 import { dongles, TestDevicePlugin } from '../testing/test-device-plugin.ts'
 import { DeviceManager } from './device-manager.ts'
 
@@ -50,9 +50,9 @@ async function nodeIn(t: Test) {
       await start()
     },
     give: async (pod: string, count: number, name = 'main') => {
-      const container = containerOf(name, { resources: { limits: { [dongles]: count, cpu: 1 } } })
+      const container = testContainer(name, { resources: { limits: { [dongles]: count, cpu: 1 } } })
       const grants = await manager.prepare(
-        podOf({ initContainers: [containerOf('init')] }, pod),
+        podWithSpec({ initContainers: [testContainer('init')] }, pod),
         container,
         tasks.signal,
       )

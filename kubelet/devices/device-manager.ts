@@ -11,7 +11,7 @@ import type { DeviceCounts } from '../node/node-object.ts'
 import { initContainersOf } from '../pods/pod-model.ts'
 import type { KubeletPlatform } from '../platform.ts'
 import { readState, writeDurableState } from '../state/state-files.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import { type DevicePlugin, DevicePlugins } from './device-plugins.ts'
 import { type DeviceGrant, deviceMethods } from './messages.ts'
 import { isSidecar } from '../../lib/api/core/pod-resources.ts'
@@ -32,7 +32,7 @@ export interface ResourceDevices {
 }
 
 interface DeviceRequest {
-  readonly pod: Pod
+  readonly pod: KubeletPod
   readonly container: Container
   readonly resource: string
   readonly count: number
@@ -110,7 +110,7 @@ export class DeviceManager {
    * Called before each container start. Returns an allocation for each device resource in its limits.
    * @throws ContainerConfigError
    */
-  async prepare(pod: Pod, container: Container, signal: AbortSignal): Promise<readonly DeviceGrant[]> {
+  async prepare(pod: KubeletPod, container: Container, signal: AbortSignal): Promise<readonly DeviceGrant[]> {
     const grants: DeviceGrant[] = []
     for (const [resource, amount] of Object.entries(container.resources?.limits ?? {})) {
       const count = this.#assignments.has(resource) ? toWhole(parseQuantity(amount)) : 0

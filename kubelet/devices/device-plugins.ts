@@ -8,7 +8,7 @@ import { qualifiedNameProblems } from '../../lib/api/meta/names.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { grpcCodes, type GrpcServerCall } from '../../lib/platform/grpc.ts'
 import type { Listener } from '../../lib/platform/network.ts'
-import { decodeMessage } from '../../lib/platform/encoding/protobuf/sparse.ts'
+import { decodeSparseMessage } from '../../lib/platform/encoding/protobuf/sparse.ts'
 import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { isExtendedResource } from '../node/node-object.ts'
 import { listenRpc, RpcClient } from '../rpc/socket-rpc.ts'
@@ -86,7 +86,7 @@ export class DevicePlugins {
       version,
       endpoint = '',
       resourceName: resource = '',
-    } = decodeMessage(deviceMethods.register.request, request)
+    } = decodeSparseMessage(deviceMethods.register.request, request)
     if (version !== pluginVersion)
       throw new Error(`unsupported device plugin version "${version}": expected ${pluginVersion}`)
     if (!isExtendedResource(resource) || qualifiedNameProblems(resource).length > 0)

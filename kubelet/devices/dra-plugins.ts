@@ -1,6 +1,6 @@
 /** The DRA drivers that have registered on this node. */
 import { resourceSlices } from '../../lib/api/resource/resource-slice.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 import { type Clock, sleep, type Timer } from '../../lib/platform/clock.ts'
 import { grpcCodes } from '../../lib/platform/grpc.ts'
 import type { Network } from '../../lib/platform/network.ts'
@@ -20,7 +20,7 @@ const healthMessageLengthMax = 1024
 
 export interface DraPluginsOptions {
   readonly platform: { readonly clock: Clock; readonly network: Pick<Network, 'grpcChannel'> }
-  readonly client: ApiClient
+  readonly client: ComponentClient
   readonly nodeName: string
   readonly tasks: TaskGroup
   readonly onHealthChange: () => void

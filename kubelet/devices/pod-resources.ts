@@ -8,15 +8,15 @@ import { grpcCodes, type GrpcServerCall } from '../../lib/platform/grpc.ts'
 import type { Listener } from '../../lib/platform/network.ts'
 import { repeated, text } from '../../lib/platform/encoding/protobuf/field.ts'
 import {
-  decodeMessage,
-  encodeMessage,
+  decodeSparseMessage,
+  encodeSparseMessage,
   many,
   type MessageOf,
   one,
 } from '../../lib/platform/encoding/protobuf/sparse.ts'
 import type { PodManager } from '../pods/pod-manager.ts'
 import { initContainersOf, mainContainersOf } from '../pods/pod-model.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import { method } from '../rpc/method.ts'
 import { listenRpc } from '../rpc/socket-rpc.ts'
 import type { WorkerContext } from '../pods/worker-context.ts'
@@ -87,18 +87,23 @@ function respond(
       !gates.KubeletPodResourcesListUseActivePods || manager.worker(metadata.uid)?.isFinished === false,
   )
   if (call.path === list.path || call.path === alphaList.path)
-    return call.reply(encodeMessage(list.response, { pods: pods.map((pod) => resourcesOf(context, pod)) }))
+    return call.reply(
+      encodeSparseMessage(list.response, { pods: pods.map((pod) => resourcesOf(context, pod)) }),
+    )
   if (call.path === allocatable.path)
-    return call.reply(encodeMessage(allocatable.response, { devices: context.devices?.allocatable() }))
+    return call.reply(encodeSparseMessage(allocatable.response, { devices: context.devices?.allocatable() }))
   if (call.path !== get.path || !gates.KubeletPodResourcesGet)
     return call.finish({ code: grpcCodes.unimplemented, message: `unknown or disabled method ${call.path}` })
-  const { name, namespace } = decodeMessage(get.request, request)
+  const { name, namespace } = decodeSparseMessage(get.request, request)
   const pod = pods.find(({ metadata }) => metadata.name === name && metadata.namespace === namespace)
   if (pod === undefined) throw new Error(`pod ${name} in namespace ${namespace} not found`)
-  call.reply(encodeMessage(get.response, { pod: resourcesOf(context, pod) }))
+  call.reply(encodeSparseMessage(get.response, { pod: resourcesOf(context, pod) }))
 }
 
-function resourcesOf({ devices, claims, features }: WorkerContext, pod: Pod): MessageOf<typeof podResources> {
+function resourcesOf(
+  { devices, claims, features }: WorkerContext,
+  pod: KubeletPod,
+): MessageOf<typeof podResources> {
   const { name, namespace, uid } = pod.metadata
   const containers = [...initContainersOf(pod).filter(isSidecar), ...mainContainersOf(pod)].map(
     (container) => ({

@@ -3,7 +3,7 @@ import { deepEqual } from '../../lib/api/meta/json.ts'
 import type { Node } from '../../lib/api/persisted.ts'
 import { resourceSlices } from '../../lib/api/resource/resource-slice.ts'
 import type { ResourceSlice } from '../../lib/api/types.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 import type { DeviceDriver } from './claimed-devices.ts'
 
 /** For example `gpu.example.com=4,nic.example.com=1`. */
@@ -22,7 +22,7 @@ export const simulatedDriver: DeviceDriver = {
  * Error if the annotation is malformed; ApiError
  */
 export async function publishSimulatedDevices(
-  client: ApiClient,
+  client: ComponentClient,
   node: Node,
   signal: AbortSignal,
 ): Promise<void> {

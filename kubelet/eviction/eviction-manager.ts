@@ -16,7 +16,7 @@ import { hasStorageLimit, storageExcess, type StorageUse } from './local-storage
 import { evictionMessage, evictionOrder, type RankedPod } from './ranking.ts'
 import {
   parseThresholds,
-  type Pressure,
+  type NodePressure,
   type Shortage,
   shortagesOf,
   type StarvedResource,
@@ -33,7 +33,7 @@ const graceSeconds = 1
 const cleanupTimeoutMs = 30_000
 
 export interface PressureState {
-  readonly pressure: Pressure
+  readonly pressure: NodePressure
   readonly resource: StarvedResource
   /** The time until the pressure condition is cleared. Set once the shortage is over. */
   readonly endsInMs: number | undefined
@@ -44,7 +44,7 @@ export class EvictionManager {
   readonly #manager: PodManager
   readonly #thresholds: readonly Threshold[]
   /** The last shortage behind each condition. */
-  readonly #seen = new Map<Pressure, { readonly resource: StarvedResource; readonly atMs: number }>()
+  readonly #seen = new Map<NodePressure, { readonly resource: StarvedResource; readonly atMs: number }>()
   #shortages: readonly Shortage[] = []
   readonly #evictedAtMs = new WeakMap<PodWorker, number>()
 
@@ -56,7 +56,7 @@ export class EvictionManager {
   }
 
   /** The node's pressure conditions, including those in their transition period. */
-  pressures(): ReadonlySet<Pressure> {
+  pressures(): ReadonlySet<NodePressure> {
     return new Set(this.states().map(({ pressure }) => pressure))
   }
 

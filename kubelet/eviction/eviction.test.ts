@@ -2,7 +2,7 @@ import t from 'tap'
 import type { PodSpec } from '../../lib/api/types.ts'
 import { createFakeNodeHost } from '../runtime/fake/fake-node-host.ts'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
-import { containerOf, podOf } from '../testing/pod-fixtures.ts'
+import { testContainer, podWithSpec } from '../testing/pod-fixtures.ts'
 import { hasStorageLimit, storageExcess } from './local-storage.ts'
 import { evictionMessage, evictionOrder } from './ranking.ts'
 import { parseThresholds, shortagesOf, thresholdsDefault } from './thresholds.ts'
@@ -23,25 +23,26 @@ t.test('a threshold is a quantity or a percentage, and an unknown signal is reje
 })
 
 const volumes = [{ name: 'v', emptyDir: { sizeLimit: '1Mi' } }]
-const limited = (limit: string) => containerOf('c', { resources: { limits: { 'ephemeral-storage': limit } } })
+const limited = (limit: string) =>
+  testContainer('c', { resources: { limits: { 'ephemeral-storage': limit } } })
 
 t.test('an eviction names the exceeded limit: emptyDir, container or pod', async (t) => {
   const excess = (spec: Partial<PodSpec>, volume: number, container: number) =>
-    storageExcess(podOf(spec), {
+    storageExcess(podWithSpec(spec), {
       volumes: new Map([['v', volume * mebibyte]]),
       containers: new Map([['c', container * mebibyte]]),
     })
   t.equal(excess({ volumes }, 1, 99), undefined)
   t.equal(excess({ volumes }, 2, 0), 'Usage of EmptyDir volume "v" exceeds the limit "1Mi". ')
   t.match(excess({ containers: [limited('3Mi')] }, 2, 2), /Pod ephemeral .* exceeds the total limit .* 3Mi/)
-  t.match(excess({ containers: [limited('3Mi'), containerOf('d')] }, 0, 4), /Container c exceeded/)
-  t.ok(hasStorageLimit(podOf({ volumes })))
-  t.notOk(hasStorageLimit(podOf({ volumes: [{ name: 'v', emptyDir: {} }] })))
+  t.match(excess({ containers: [limited('3Mi'), testContainer('d')] }, 0, 4), /Container c exceeded/)
+  t.ok(hasStorageLimit(podWithSpec({ volumes })))
+  t.notOk(hasStorageLimit(podWithSpec({ volumes: [{ name: 'v', emptyDir: {} }] })))
 })
 
 t.test('pods are ranked by exceeding their request, then by priority, then by usage', async (t) => {
   const pod = (name: string, memory: string, priority: number) =>
-    podOf({ priority, containers: [containerOf('c', { resources: { requests: { memory } } })] }, name)
+    podWithSpec({ priority, containers: [testContainer('c', { resources: { requests: { memory } } })] }, name)
   const shortage = {
     resource: 'memory',
     pressure: 'Memory',

@@ -11,7 +11,7 @@ import {
   toWhole,
 } from '../../lib/api/meta/quantity.ts'
 import { mainContainersOf } from '../pods/pod-model.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 
 /** Bytes on the disk. */
 export interface StorageUse {
@@ -22,7 +22,7 @@ export interface StorageUse {
 }
 
 /** Only pods with a limit are measured, because measuring walks all of their files. */
-export function hasStorageLimit({ spec }: Pick<Pod, 'spec'>): boolean {
+export function hasStorageLimit({ spec }: Pick<KubeletPod, 'spec'>): boolean {
   const isLimited = ({
     emptyDir,
   }: {
@@ -32,7 +32,7 @@ export function hasStorageLimit({ spec }: Pick<Pod, 'spec'>): boolean {
 }
 
 /** Returns the eviction message if a limit is exceeded. */
-export function storageExcess(pod: Pod, use: StorageUse): string | undefined {
+export function storageExcess(pod: KubeletPod, use: StorageUse): string | undefined {
   const exceeds = (used: number, limit: Quantity) => compareQuantities(parseQuantity(used), limit) > 0
   for (const { name, emptyDir } of pod.spec.volumes ?? []) {
     const limit = parseQuantity(emptyDir?.sizeLimit ?? 0)

@@ -5,12 +5,12 @@
  */
 import { podRequests } from '../../lib/api/core/pod-resources.ts'
 import { toWhole } from '../../lib/api/meta/quantity.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import type { Shortage } from './thresholds.ts'
 import { isCriticalPod } from '../pods/pod-model.ts'
 
 export interface RankedPod {
-  readonly pod: Pod
+  readonly pod: KubeletPod
   /** Usage of the starved resource, in bytes, inodes or processes. */
   readonly used: number
 }
@@ -41,7 +41,7 @@ export function evictionMessage({ pod, used }: RankedPod, { resource, threshold,
   return `The node was low on resource: ${resource}. Threshold quantity: ${threshold}, available: ${format(left)}. ${more}`
 }
 
-function requestOf(pod: Pod, resource: Shortage['resource']): number {
+function requestOf(pod: KubeletPod, resource: Shortage['resource']): number {
   const request = podRequests(pod).get(resource)
   return request === undefined ? 0 : toWhole(request)
 }

@@ -7,7 +7,7 @@ import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { MachineUsage } from '../host/node-host.ts'
 import { lookupTable } from '../../lib/platform/encoding/lookup-table.ts'
 
-export type Pressure = 'Memory' | 'Disk' | 'PID'
+export type NodePressure = 'Memory' | 'Disk' | 'PID'
 
 /** Bytes and inodes are separate resources behind one condition, DiskPressure. */
 export type StarvedResource = 'memory' | 'ephemeral-storage' | 'inodes' | 'pids'
@@ -72,7 +72,7 @@ export function parseThresholds(text: string): readonly Threshold[] {
 
 export interface Shortage {
   readonly resource: StarvedResource
-  readonly pressure: Pressure
+  readonly pressure: NodePressure
   readonly signal: string
   /** For the pod's message. */
   readonly threshold: string

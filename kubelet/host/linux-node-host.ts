@@ -7,7 +7,7 @@ import {
   cniDirectories,
   hasProgram,
   installCommand,
-  programs,
+  hostPrograms,
   searchPath,
 } from '../../lib/platform/host/programs.ts'
 import { resolverText } from '../../lib/platform/host/resolver-file.ts'
@@ -22,7 +22,7 @@ import type { RegistryOptions } from '../images/registry.ts'
 import { createCniNetwork } from '../network/cni-network.ts'
 import type { MachineFacts, MachineUsage, NodeHost, PodCheckpoints } from './node-host.ts'
 import { ownFacts } from '../state/own-state.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import { type Cgroups, openCgroups } from '../runtime/oci/cgroups.ts'
 import { logViews } from '../runtime/oci/container-logs.ts'
 import { connectInside } from '../runtime/oci/inside-connection.ts'
@@ -216,7 +216,7 @@ function runtimesOf(options: LinuxNodeHostOptions): RuntimePrograms {
 
 /** @throws Error that names every missing program and its package */
 function checkPrograms(files: Files, env: Readonly<Record<string, string | undefined>>): void {
-  const missing = programs.filter(({ name, need }) => need === 'kubelet' && !hasProgram(files, env, name))
+  const missing = hostPrograms.filter(({ name, need }) => need === 'kubelet' && !hasProgram(files, env, name))
   if (missing.length === 0) return
   const names = missing.map(({ name }) => name).join(', ')
   const fix = installCommand(files, env, missing) ?? 'add them to the PATH'
@@ -245,7 +245,8 @@ export function createFileCheckpoints(
       uids()
         .map((uid) => {
           const pod =
-            readState<Pod>(files, `${directory}/${uid}.json`) ?? readState<Pod>(files, markerOf(uid))
+            readState<KubeletPod>(files, `${directory}/${uid}.json`) ??
+            readState<KubeletPod>(files, markerOf(uid))
           return pod?.metadata?.uid === uid ? pod : undefined
         })
         .filter(isDefined),

@@ -6,14 +6,14 @@
 import type { DeviceGrant } from '../devices/messages.ts'
 import type { ImageService } from '../images/image-service.ts'
 import type { PodNetwork } from '../network/pod-network.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import type { ContainerStats, OciRuntime, RemoteRuntime } from '../runtime/oci-runtime.ts'
 import type { StorageHost } from '../volumes/storage-host.ts'
 import type { CsiHost } from '../csi/csi-host.ts'
 import type { VolumeHost } from '../volumes/volume-host.ts'
 import type { HugePagePool } from '../pods/huge-pages.ts'
 import type { PullRecords } from '../images/pull-records.ts'
-import type { Pressure } from '../stats/pressure.ts'
+import type { PressureStalls } from '../stats/pressure.ts'
 
 /**
  * The last known pod specs, used when the kubelet starts while the apiserver is unreachable. They are not
@@ -22,8 +22,8 @@ import type { Pressure } from '../stats/pressure.ts'
 export interface PodCheckpoints {
   /** The uids of all checkpoints, including damaged ones. */
   list(): Promise<readonly string[]>
-  load(): Promise<readonly Pod[]>
-  save(pod: Pod): Promise<void>
+  load(): Promise<readonly KubeletPod[]>
+  save(pod: KubeletPod): Promise<void>
   /**
    * Records that the pod was evicted. This works on a full disk, where writing a checkpoint or the pod's
    * status may fail.
@@ -62,7 +62,7 @@ export interface MachineUsage {
   readonly processesCapacity: number
   /** CPU time used by the whole machine since boot. */
   readonly cpuNanoseconds: number
-  readonly pressure?: Pressure | undefined
+  readonly pressure?: PressureStalls | undefined
 }
 
 export interface NodeHost<Runtime = OciRuntime | RemoteRuntime> {
@@ -79,7 +79,7 @@ export interface NodeHost<Runtime = OciRuntime | RemoteRuntime> {
   /** Replaces CDI device names with what they stand for. Absent if the runtime does that itself. */
   resolveCdi?(grant: DeviceGrant): DeviceGrant
   /** Whether an injected fault keeps the pod down or frozen. No container of such a pod may start. */
-  isPodHeld(pod: Pod): boolean
+  isPodHeld(pod: KubeletPod): boolean
   facts(): Promise<MachineFacts>
   usage(): Promise<MachineUsage>
   /** The usage of all the node's pods. Absent unless the node shares its host, and has cgroups. */

@@ -10,11 +10,11 @@ import type { Processes } from '../../lib/platform/processes.ts'
 import { removeLargeTree } from '../state/large-trees.ts'
 import { type Image, ImageError } from './image-service.ts'
 import { type ImageStore } from './image-store.ts'
-import { digestOf, type LayerArchive } from './blob.ts'
-import { type Descriptor, parseDockerManifest, parseManifest, pickPlatform } from './manifest.ts'
+import { blobDigestOf, type LayerArchive } from './blob.ts'
+import { type Descriptor, parseDockerManifest, parseImageManifest, pickPlatform } from './manifest.ts'
 import { formatReference, parseReference } from './reference.ts'
 
-export interface LoadOptions {
+export interface ImageLoadOptions {
   /** A directory or a tar file, compressed or not. */
   readonly path: string
   /** Overrides the name in the archive. Required if there is none. */
@@ -32,7 +32,7 @@ export interface LoadPlatform {
 export async function loadArchive(
   platform: LoadPlatform,
   store: ImageStore,
-  options: LoadOptions,
+  options: ImageLoadOptions,
 ): Promise<readonly Image[]> {
   const { files } = platform
   if (!files.exists(options.path)) throw new ImageError('ErrImagePull', 'there is no such file')
@@ -69,10 +69,10 @@ async function open(platform: LoadPlatform, path: string, directory: string): Pr
   return target
 }
 
-type Loading = readonly [LoadPlatform, ImageStore, string, LoadOptions]
+type Loading = readonly [LoadPlatform, ImageStore, string, ImageLoadOptions]
 
 async function loadLayout(...[platform, store, source, options]: Loading): Promise<readonly Image[]> {
-  const index = parseManifest(platform.files.readBytes(`${source}/index.json`))
+  const index = parseImageManifest(platform.files.readBytes(`${source}/index.json`))
   if (index.kind !== 'index') throw new ImageError('ErrImagePull', 'index.json is not an image index')
   const images: Image[] = []
   for (const entry of index.manifests) {
@@ -98,14 +98,14 @@ function nameOf({ annotations, digest }: Descriptor): string {
   throw new ImageError('ErrImagePull', `the image ${digest} ${problem}`)
 }
 
-function imageManifest(platform: LoadPlatform, source: string, entry: Descriptor, options: LoadOptions) {
-  let manifest = parseManifest(blob(platform, source, entry.digest))
+function imageManifest(platform: LoadPlatform, source: string, entry: Descriptor, options: ImageLoadOptions) {
+  let manifest = parseImageManifest(blob(platform, source, entry.digest))
   const digests = [entry.digest]
   if (manifest.kind === 'index') {
     const matching = pickPlatform(manifest.manifests, options.architecture)
     if (matching === undefined)
       throw new ImageError('ErrImagePull', `it has no image for linux/${options.architecture}`)
-    manifest = parseManifest(blob(platform, source, matching.digest))
+    manifest = parseImageManifest(blob(platform, source, matching.digest))
     digests.push(matching.digest)
   }
   if (manifest.kind === 'index')
@@ -166,7 +166,7 @@ function blob(platform: LoadPlatform, source: string, digest: string): Uint8Arra
   if (!platform.files.exists(path))
     throw new ImageError('ErrImagePull', `the OCI layout lacks the blob ${digest}`)
   const bytes = platform.files.readBytes(path)
-  const found = digestOf(platform.crypto, bytes)
+  const found = blobDigestOf(platform.crypto, bytes)
   if (found !== digest)
     throw new ImageError('ErrImagePull', `the blob ${digest} has the digest ${found}: the layout is damaged`)
   return bytes

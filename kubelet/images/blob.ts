@@ -10,6 +10,6 @@ export interface LayerArchive {
 }
 
 /** `sha256:<hex>` of bytes in memory. */
-export function digestOf(crypto: Crypto, bytes: Uint8Array): string {
+export function blobDigestOf(crypto: Crypto, bytes: Uint8Array): string {
   return `sha256:${toHex(crypto.digest(bytes))}`
 }

@@ -1,5 +1,5 @@
 /** Reads a CredentialProviderConfig. Source: k8s.io/kubelet config/v1/types.go. */
-import { listAt, objectAt, textAt } from '../../lib/api/meta/file-fields.ts'
+import { listAt, objectAt, fileTextAt } from '../../lib/api/meta/file-fields.ts'
 import { parseYaml } from '../../lib/api/meta/yaml.ts'
 import { parseDuration } from '../../lib/platform/encoding/duration.ts'
 
@@ -59,8 +59,8 @@ function providerAt(value: unknown, at: string): CredentialProvider {
     args: textsAt(args, `${at}.args`),
     env: Object.fromEntries(
       variables.map((one) => [
-        textAt(one['name'], `${at}.env.name`),
-        textAt(one['value'], `${at}.env.value`, true),
+        fileTextAt(one['name'], `${at}.env.name`),
+        fileTextAt(one['value'], `${at}.env.value`, true),
       ]),
     ),
     token: tokenAttributes === undefined ? undefined : tokenAt(tokenAttributes, `${at}.tokenAttributes`),
@@ -81,7 +81,7 @@ function tokenAt(value: unknown, at: string): TokenAttributes {
   if (typeof requiresAccount !== 'boolean')
     throw new Error(`${at}.requireServiceAccount: must be true or false`)
   return {
-    audience: textAt(fields['serviceAccountTokenAudience'], `${at}.serviceAccountTokenAudience`),
+    audience: fileTextAt(fields['serviceAccountTokenAudience'], `${at}.serviceAccountTokenAudience`),
     isPerPod: matchAt(fields['cacheType'], `${at}.cacheType`, 'Token|ServiceAccount') === 'Token',
     requiresAccount,
     requiredAnnotations: textsAt(fields[required], `${at}.${required}`),
@@ -90,11 +90,11 @@ function tokenAt(value: unknown, at: string): TokenAttributes {
 }
 
 function textsAt(value: unknown, at: string): readonly string[] {
-  return listAt(value, at).map((one, index) => textAt(one, `${at}[${index}]`, true))
+  return listAt(value, at).map((one, index) => fileTextAt(one, `${at}[${index}]`, true))
 }
 
 function matchAt(value: unknown, at: string, pattern: string): string {
-  const text = textAt(value, at)
+  const text = fileTextAt(value, at)
   if (!new RegExp(`^(${pattern})$`).test(text)) throw new Error(`${at}: must match ${pattern}`)
   return text
 }

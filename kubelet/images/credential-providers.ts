@@ -4,22 +4,22 @@
  */
 import { serviceAccounts } from '../../lib/api/core/service-account.ts'
 import { fieldOf } from '../../lib/api/meta/json.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { parseDuration } from '../../lib/platform/encoding/duration.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import { requestPodToken } from '../volumes/pod-token.ts'
 import type { CredentialProvider } from './credential-provider-config.ts'
-import { credentialsInAuths, isInScope, type PullLogin } from './credentials.ts'
+import { credentialsInAuths, isInCredentialScope, type PullLogin } from './credentials.ts'
 import { parseReference } from './reference.ts'
 
 const timeoutMs = 60_000
 const cachedMax = 1_000
 
 export interface CredentialRequest {
-  readonly client: ApiClient
-  readonly pod: Pod
+  readonly client: ComponentClient
+  readonly pod: KubeletPod
   readonly image: string
   readonly signal: AbortSignal
 }
@@ -50,7 +50,7 @@ export class CredentialProviders {
     const reference = parseReference(image)
     const logins: PullLogin[] = []
     for (const provider of this.#providers) {
-      if (!provider.matchImages.some((scope) => isInScope(scope, reference))) continue
+      if (!provider.matchImages.some((scope) => isInCredentialScope(scope, reference))) continue
       try {
         const account = await accountFor(provider, request)
         if (account === 'unfit') continue

@@ -52,7 +52,7 @@ function matching(
   logins: readonly Login[],
 ): readonly RegistryCredentials[] {
   return logins
-    .filter(({ scope }) => isInScope(scope, image))
+    .filter(({ scope }) => isInCredentialScope(scope, image))
     .sort((a, b) => (a.scope < b.scope ? 1 : a.scope > b.scope ? -1 : 0))
     .map(({ credentials }) => credentials)
 }
@@ -88,7 +88,7 @@ function credentialsOf(login: Readonly<Record<string, unknown>>): RegistryCreden
   return isComplete ? { username, password } : undefined
 }
 
-export function isInScope(
+export function isInCredentialScope(
   scope: string,
   { registry, repository }: Pick<ImageReference, 'registry' | 'repository'>,
 ): boolean {

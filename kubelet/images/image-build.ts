@@ -5,9 +5,9 @@
 import { pack } from 'tar-stream'
 import type { Crypto } from '../../lib/platform/crypto.ts'
 import type { Files } from '../../lib/platform/files.ts'
-import { digestOf } from './blob.ts'
+import { blobDigestOf } from './blob.ts'
 import { packed } from './layers.ts'
-import { mediaTypes } from './manifest.ts'
+import { imageMediaTypes } from './manifest.ts'
 
 export type RootfsEntry =
   | {
@@ -43,7 +43,7 @@ export async function writeLayout(
   const { files, crypto } = platform
   files.makeDirectory(`${directory}/blobs/sha256`)
   const put = (mediaType: string, bytes: Uint8Array) => {
-    const digest = digestOf(crypto, bytes)
+    const digest = blobDigestOf(crypto, bytes)
     files.write(`${directory}/blobs/${digest.replace(':', '/')}`, bytes)
     return { mediaType, digest, size: bytes.length }
   }
@@ -51,9 +51,9 @@ export async function writeLayout(
   const manifests: unknown[] = []
   for (const image of images) {
     const layers = []
-    for (const entries of image.layers) layers.push(put(mediaTypes.ociLayer, await layerOf(entries)))
+    for (const entries of image.layers) layers.push(put(imageMediaTypes.ociLayer, await layerOf(entries)))
     const config = put(
-      mediaTypes.ociConfig,
+      imageMediaTypes.ociConfig,
       json({
         created: '2026-01-01T00:00:00Z',
         architecture: image.architecture,
@@ -64,8 +64,8 @@ export async function writeLayout(
       }),
     )
     const manifest = put(
-      mediaTypes.ociManifest,
-      json({ schemaVersion: 2, mediaType: mediaTypes.ociManifest, config, layers }),
+      imageMediaTypes.ociManifest,
+      json({ schemaVersion: 2, mediaType: imageMediaTypes.ociManifest, config, layers }),
     )
     const annotations = {
       'org.opencontainers.image.ref.name': image.name,
@@ -75,7 +75,7 @@ export async function writeLayout(
   }
   files.write(
     `${directory}/index.json`,
-    json({ schemaVersion: 2, mediaType: mediaTypes.ociIndex, manifests }),
+    json({ schemaVersion: 2, mediaType: imageMediaTypes.ociIndex, manifests }),
   )
   files.write(`${directory}/oci-layout`, json({ imageLayoutVersion: '1.0.0' }))
 }

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { silentLog } from '../../lib/platform/log.ts'
-import { recordOf } from '../testing/pod-fixtures.ts'
+import { testContainerRecord } from '../testing/pod-fixtures.ts'
 import { ImageCollector } from './image-gc.ts'
 import type { Image } from './image-service.ts'
 
@@ -47,7 +47,9 @@ function collector(
         return true
       },
     },
-    runtime: { list: async () => ['used', state.running].map((imageId) => recordOf('c', { imageId })) },
+    runtime: {
+      list: async () => ['used', state.running].map((imageId) => testContainerRecord('c', { imageId })),
+    },
     volumes: { mountedImages: () => ['mounted'] },
     usage: async () => ({ diskCapacityBytes: 100, diskAvailableBytes: 100 - state.usedBytes }),
   } as unknown as ConstructorParameters<typeof ImageCollector>[1] // unsafe: nothing else of the host is used

@@ -2,7 +2,7 @@
 import { gzipSync } from 'node:zlib'
 import t from 'tap'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
-import { digestOf } from './blob.ts'
+import { blobDigestOf } from './blob.ts'
 import { layerOf, type RootfsEntry, writeLayout } from './image-build.ts'
 import { type ImageStoreConfig, loadImages, openImageStore } from './index.ts'
 
@@ -301,9 +301,9 @@ t.test(
     const store = openImageStore(platform, config)
     const tar = Buffer.concat([await layerOf([hello]), Buffer.alloc(1 << 20)])
     for (const [index, bytes] of [tar, gzipSync(tar)].entries()) {
-      const layer = { digest: digestOf(platform.crypto, bytes), path: `${directory}/blob`, sizeBytes: 1 }
+      const layer = { digest: blobDigestOf(platform.crypto, bytes), path: `${directory}/blob`, sizeBytes: 1 }
       const add = (name: string, content: Uint8Array) => {
-        const rootfs = { diff_ids: [digestOf(platform.crypto, content)] }
+        const rootfs = { diff_ids: [blobDigestOf(platform.crypto, content)] }
         files.write(layer.path, bytes)
         return store.add({
           config: Buffer.from(JSON.stringify({ name, rootfs })),

@@ -23,14 +23,14 @@ import type { Processes } from '../../lib/platform/processes.ts'
 import { Semaphore } from '../../lib/platform/async/semaphore.ts'
 import { removeLargeTree } from '../state/large-trees.ts'
 import { readState, writeDurableState } from '../state/state-files.ts'
-import { digestOf, type LayerArchive } from './blob.ts'
+import { blobDigestOf, type LayerArchive } from './blob.ts'
 import { withClaim } from './download-claim.ts'
 import { type Image, ImageError, type ImageService, type RegistryCredentials } from './image-service.ts'
 import { corrections, writeDirectories } from './implied-directories.ts'
 import { unpackLayer } from './layers.ts'
-import { parseConfigFile } from './manifest.ts'
+import { parseImageConfig } from './manifest.ts'
 import { formatReference, parseReference } from './reference.ts'
-import type { Registry } from './registry.ts'
+import type { ImageRegistry } from './registry.ts'
 import { downloadedLayer, isAbandoned, ownPrefix } from './temporaries.ts'
 
 /** How long the downloads of a failed pull are kept for a retry. */
@@ -46,7 +46,7 @@ export interface ImageStoreOptions {
   readonly crypto: Crypto
   readonly log: Log
   readonly directory: string
-  readonly registry: Registry
+  readonly registry: ImageRegistry
 }
 
 interface StoredImage {
@@ -202,8 +202,8 @@ export class ImageStore implements ImageService {
     readonly signal?: AbortSignal | undefined
   }): Promise<Image> {
     const { crypto } = this.#options
-    const id = digestOf(crypto, options.config)
-    const { config, diffIds, architecture } = parseConfigFile(options.config)
+    const id = blobDigestOf(crypto, options.config)
+    const { config, diffIds, architecture } = parseImageConfig(options.config)
     if (diffIds.length !== options.layers.length) {
       throw new ImageError(
         'ErrImagePull',

@@ -1,6 +1,6 @@
 /** The image API for the CLI: open a store, load archives and build the sample images. */
 import type { Platform } from '../../lib/platform/platform.ts'
-import { loadArchive, type LoadOptions } from './archive.ts'
+import { loadArchive, type ImageLoadOptions } from './archive.ts'
 import { writeLayout } from './image-build.ts'
 import type { Image } from './image-service.ts'
 import { ImageStore } from './image-store.ts'
@@ -47,7 +47,7 @@ export function openImageStore(platform: ImagePlatform, config: ImageStoreConfig
 export async function loadImages(
   platform: ImagePlatform,
   config: ImageStoreConfig,
-  options: Omit<LoadOptions, 'architecture'>,
+  options: Omit<ImageLoadOptions, 'architecture'>,
 ): Promise<readonly Image[]> {
   return await loadArchive(platform, openImageStore(platform, config), {
     ...options,

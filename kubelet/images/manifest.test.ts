@@ -1,8 +1,8 @@
 import t from 'tap'
-import { parseManifest, pickPlatform } from './manifest.ts'
+import { parseImageManifest, pickPlatform } from './manifest.ts'
 
 const digest = `sha256:${'0'.repeat(64)}`
-const parse = (value: unknown) => parseManifest(new TextEncoder().encode(JSON.stringify(value)))
+const parse = (value: unknown) => parseImageManifest(new TextEncoder().encode(JSON.stringify(value)))
 
 function picked(architecture: string, ...platforms: readonly string[]): string | undefined {
   const manifests = platforms.map((name) => {

@@ -14,11 +14,11 @@ export interface Descriptor {
   readonly annotations: Readonly<Record<string, string>>
 }
 
-export type Manifest =
+export type ImageManifest =
   | { readonly kind: 'index'; readonly manifests: readonly Descriptor[] }
   | { readonly kind: 'image'; readonly config: Descriptor; readonly layers: readonly Descriptor[] }
 
-export interface ConfigFile {
+export interface ImageConfigFile {
   readonly config: ImageConfig
   /** Digests of the uncompressed layers, lowest first. */
   readonly diffIds: readonly string[]
@@ -31,7 +31,7 @@ export interface DockerImage {
   readonly layerPaths: readonly string[]
 }
 
-export const mediaTypes = {
+export const imageMediaTypes = {
   ociIndex: 'application/vnd.oci.image.index.v1+json',
   ociManifest: 'application/vnd.oci.image.manifest.v1+json',
   ociConfig: 'application/vnd.oci.image.config.v1+json',
@@ -50,7 +50,7 @@ export class ManifestError extends Error {
 }
 
 /** @throws ManifestError */
-export function parseManifest(bytes: Uint8Array): Manifest {
+export function parseImageManifest(bytes: Uint8Array): ImageManifest {
   const root = record(parseJson(bytes, 'manifest'), 'manifest')
   if (Array.isArray(root.manifests)) {
     return {
@@ -71,7 +71,7 @@ export function parseManifest(bytes: Uint8Array): Manifest {
 }
 
 /** @throws ManifestError */
-export function parseConfigFile(bytes: Uint8Array): ConfigFile {
+export function parseImageConfig(bytes: Uint8Array): ImageConfigFile {
   const root = record(parseJson(bytes, 'image configuration'), 'image configuration')
   const config = root.config === undefined || root.config === null ? {} : record(root.config, 'config')
   const rootfs = record(root.rootfs, 'rootfs')

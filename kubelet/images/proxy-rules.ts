@@ -13,7 +13,7 @@ export function proxyFor(environment: Environment, url: URL): URL | undefined {
   const exclusions = read('NO_PROXY')
     .toLowerCase()
     .split(/[,\s]+/)
-  if (value === '' || isLoopback(url.hostname) || exclusions.some((entry) => matches(entry, url)))
+  if (value === '' || isLoopbackHost(url.hostname) || exclusions.some((entry) => matches(entry, url)))
     return undefined
   const proxy = value.includes('://') ? value : `http://${value}`
   // The error omits the value, because it may contain a password.
@@ -22,7 +22,7 @@ export function proxyFor(environment: Environment, url: URL): URL | undefined {
   return new URL(proxy)
 }
 
-export function isLoopback(hostname: string): boolean {
+export function isLoopbackHost(hostname: string): boolean {
   return /(^|\.)localhost$|^127(\.\d+){3}$|^\[::1\]$/.test(hostname)
 }
 

@@ -11,10 +11,10 @@ import { pack } from 'tar-stream'
 import { assert } from '../../lib/platform/assert.ts'
 import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
-import { digestOf } from './blob.ts'
+import { blobDigestOf } from './blob.ts'
 import { type ImageStoreConfig, openImageStore } from './index.ts'
 import { packed } from './layers.ts'
-import { mediaTypes } from './manifest.ts'
+import { imageMediaTypes } from './manifest.ts'
 
 const platform = createNodePlatform({ component: 'test', logLevel: 'error' })
 const blobs = new Map<string, Uint8Array>()
@@ -22,7 +22,7 @@ function addBlob(
   mediaType: string,
   content: Uint8Array,
 ): { mediaType: string; digest: string; size: number } {
-  const digest = digestOf(platform.crypto, content)
+  const digest = blobDigestOf(platform.crypto, content)
   blobs.set(digest, content)
   return { mediaType, digest, size: content.length }
 }
@@ -33,13 +33,13 @@ async function publish(content: string): Promise<string> {
   archive.entry({ name: 'file' }, content)
   archive.finalize()
   const tar = (await packed(archive)).subarray(0, 512 + content.length)
-  const layer = addBlob(mediaTypes.ociLayer, gzipSync(tar))
+  const layer = addBlob(imageMediaTypes.ociLayer, gzipSync(tar))
   const config = addBlob(
-    mediaTypes.ociConfig,
-    Buffer.from(JSON.stringify({ rootfs: { diff_ids: [digestOf(platform.crypto, tar)] } })),
+    imageMediaTypes.ociConfig,
+    Buffer.from(JSON.stringify({ rootfs: { diff_ids: [blobDigestOf(platform.crypto, tar)] } })),
   )
   return addBlob(
-    mediaTypes.ociManifest,
+    imageMediaTypes.ociManifest,
     Buffer.from(JSON.stringify({ schemaVersion: 2, config, layers: [layer] })),
   ).digest
 }

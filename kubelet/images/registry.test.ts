@@ -4,10 +4,10 @@ import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { HttpRequest, HttpResponse } from '../../lib/platform/network.ts'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { ImageError, type RegistryCredentials } from './image-service.ts'
-import { digestOf } from './blob.ts'
-import { mediaTypes } from './manifest.ts'
+import { blobDigestOf } from './blob.ts'
+import { imageMediaTypes } from './manifest.ts'
 import { parseReference } from './reference.ts'
-import { createRegistry, type FetchedImage, endpointsOf, type Registry } from './registry.ts'
+import { createRegistry, type FetchedImage, endpointsOf, type ImageRegistry } from './registry.ts'
 
 const { crypto } = createNodePlatform({ component: 'test', logLevel: 'error' })
 const bytes = (text: string) => new TextEncoder().encode(text)
@@ -15,14 +15,14 @@ const layer = bytes('a layer')
 const config = bytes('{"rootfs":{"diff_ids":[]}}')
 const descriptor = (mediaType: string, content: Uint8Array) => ({
   mediaType,
-  digest: digestOf(crypto, content),
+  digest: blobDigestOf(crypto, content),
   size: content.length,
 })
 const manifest = bytes(
   JSON.stringify({
     schemaVersion: 2,
-    config: descriptor(mediaTypes.ociConfig, config),
-    layers: [descriptor(mediaTypes.ociLayer, layer)],
+    config: descriptor(imageMediaTypes.ociConfig, config),
+    layers: [descriptor(imageMediaTypes.ociLayer, layer)],
   }),
 )
 const index = bytes(
@@ -30,10 +30,13 @@ const index = bytes(
     schemaVersion: 2,
     manifests: [
       {
-        ...descriptor(mediaTypes.ociManifest, bytes('other')),
+        ...descriptor(imageMediaTypes.ociManifest, bytes('other')),
         platform: { os: 'linux', architecture: 's390x' },
       },
-      { ...descriptor(mediaTypes.ociManifest, manifest), platform: { os: 'linux', architecture: 'amd64' } },
+      {
+        ...descriptor(imageMediaTypes.ociManifest, manifest),
+        platform: { os: 'linux', architecture: 'amd64' },
+      },
     ],
   }),
 )
@@ -47,9 +50,9 @@ async function registryWith(respond: Responder, mirrors: Readonly<Record<string,
   const requests: string[] = []
   const content: Readonly<Record<string, Uint8Array>> = {
     '/v2/web/manifests/1': index,
-    [`/v2/web/manifests/${digestOf(crypto, manifest)}`]: manifest,
-    [`/v2/web/blobs/${digestOf(crypto, config)}`]: config,
-    [`/v2/web/blobs/${digestOf(crypto, layer)}`]: layer,
+    [`/v2/web/manifests/${blobDigestOf(crypto, manifest)}`]: manifest,
+    [`/v2/web/blobs/${blobDigestOf(crypto, config)}`]: config,
+    [`/v2/web/blobs/${blobDigestOf(crypto, layer)}`]: layer,
   }
   const listening = platform.network.listenHttp({
     address: { host: '127.0.0.1', port: 5000 },
@@ -84,7 +87,7 @@ async function registryWith(respond: Responder, mirrors: Readonly<Record<string,
     certificateAuthority: undefined,
   })
   const fetch = async (name: string, credentials?: RegistryCredentials): Promise<FetchedImage> => {
-    const options: Parameters<Registry['fetch']>[1] = {
+    const options: Parameters<ImageRegistry['fetch']>[1] = {
       credentials,
       signal: new AbortController().signal,
       storeLayer: (_, download) => download('/tmp/layer'),
@@ -105,9 +108,9 @@ t.test("a multi-platform image resolves to the node's platform", async (t) => {
   t.same(image.config, config)
   t.same(
     image.layers.map((one) => one.digest),
-    [digestOf(crypto, layer)],
+    [blobDigestOf(crypto, layer)],
   )
-  t.equal(image.manifestDigest, digestOf(crypto, index))
+  t.equal(image.manifestDigest, blobDigestOf(crypto, index))
   t.same(saved(), layer)
 })
 
@@ -203,7 +206,7 @@ t.test('retries honor Retry-After', async (t) => {
 t.test('an interrupted layer download resumes with a range request', async (t) => {
   const ranges: (string | undefined)[] = []
   const { fetch, saved } = await registryWith((path, { headers }): HttpResponse | undefined => {
-    if (!path.endsWith(digestOf(crypto, layer))) return undefined
+    if (!path.endsWith(blobDigestOf(crypto, layer))) return undefined
     ranges.push(headers.range)
     const from = Number(/^bytes=(\d+)-$/.exec(headers.range ?? '')?.[1] ?? 0)
     return { status: from > 0 ? 206 : 200, headers: {}, body: layer.subarray(from, from + 3) }
@@ -220,7 +223,7 @@ t.test('a persistent rate limit is reported as one, not as a timeout', async (t)
 
 t.test('a document with the wrong digest is rejected', async (t) => {
   const { fetch } = await registryWith((path) =>
-    path.endsWith(digestOf(crypto, config)) ? { status: 200, headers: {}, body: bytes('{}') } : undefined,
+    path.endsWith(blobDigestOf(crypto, config)) ? { status: 200, headers: {}, body: bytes('{}') } : undefined,
   )
   await t.rejects(fetch('127.0.0.1:5000/web:1'), /has the digest .* damaged/)
 })

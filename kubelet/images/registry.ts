@@ -15,12 +15,12 @@ import type { Log } from '../../lib/platform/log.ts'
 import type { HttpClientResponse } from '../../lib/platform/network.ts'
 import { readAll, readAllText } from '../../lib/platform/async/read-all.ts'
 import { ImageError, type RegistryCredentials } from './image-service.ts'
-import { digestOf, type LayerArchive } from './blob.ts'
+import { blobDigestOf, type LayerArchive } from './blob.ts'
 import { parseChallenges } from './challenges.ts'
 import { credentialsInConfig } from './credentials.ts'
 import { downloadLayer } from './layer-download.ts'
-import { type Descriptor, mediaTypes, parseManifest, pickPlatform } from './manifest.ts'
-import { isLoopback } from './proxy-rules.ts'
+import { type Descriptor, imageMediaTypes, parseImageManifest, pickPlatform } from './manifest.ts'
+import { isLoopbackHost } from './proxy-rules.ts'
 import { formatReference, type ImageReference } from './reference.ts'
 import { createRegistryClient, type RegistryClient, type RegistryClientOptions } from './registry-client.ts'
 import { toBase64 } from '../../lib/platform/encoding/base64.ts'
@@ -52,7 +52,7 @@ export interface FetchOptions {
   readonly storeLayer: (digest: string, download: (path: string) => Promise<void>) => Promise<void>
 }
 
-export interface Registry {
+export interface ImageRegistry {
   /** Returns undefined if the local copy is up to date. @throws ImageError */
   fetch(reference: ImageReference, options: FetchOptions): Promise<FetchedImage | undefined>
 }
@@ -71,10 +71,10 @@ const busyWaitMaxMs = 60_000
 /** Keeps retries within `requestTimeoutMs`, so that the error is the registry's and not a timeout. */
 const documentRetryBudgetMs = 20_000
 const manifestTypes = [
-  mediaTypes.ociManifest,
-  mediaTypes.ociIndex,
-  mediaTypes.dockerManifest,
-  mediaTypes.dockerList,
+  imageMediaTypes.ociManifest,
+  imageMediaTypes.ociIndex,
+  imageMediaTypes.dockerManifest,
+  imageMediaTypes.dockerList,
 ].join(', ')
 
 interface RegistryRequest {
@@ -87,7 +87,7 @@ interface RegistryRequest {
 }
 
 /** Connections are opened only by `fetch`. */
-export function createRegistry(options: RegistryOptions): Registry {
+export function createRegistry(options: RegistryOptions): ImageRegistry {
   const client = createRegistryClient(options)
   return {
     fetch: async (reference, fetchOptions) => {
@@ -136,7 +136,7 @@ export function createRegistry(options: RegistryOptions): Registry {
 /** A TLS server responds to plain HTTP with status 400, or by closing the connection. */
 function mayNeedTls(endpoint: string, error: unknown, { hostLoopback }: RegistryOptions): boolean {
   const { protocol, hostname } = new URL(endpoint)
-  const isLocal = isLoopback(hostname) || hostname === hostName || hostname === hostLoopback
+  const isLocal = isLoopbackHost(hostname) || hostname === hostName || hostname === hostLoopback
   const isRejected = error instanceof ImageError ? error.httpStatus === 400 : codeOf(error) === 'ECONNRESET'
   return protocol === 'http:' && isLocal && isRejected
 }
@@ -165,7 +165,7 @@ function failureText(
     return `the image is not on this node, and ${localRegistry} images cannot be pulled: add it with "skedia image load <archive>"`
   }
   const advice =
-    isLoopback(registry.replace(/:\d+$/, '')) && isRefusedByAll
+    isLoopbackHost(registry.replace(/:\d+$/, '')) && isRefusedByAll
       ? `start a registry on the host's ${registry}, or set --registry-mirror`
       : 'check the name, add the image with "skedia image load <archive>" or "skedia image import <name>", or set --registry-mirror'
   return `${failures.join('; ')}; ${advice}`
@@ -181,7 +181,7 @@ export function endpointsOf(
     if (registry === 'docker.io') return ['https://registry-1.docker.io']
     const hostname = registry.replace(/:\d+$/, '')
     if (hostname === hostGateway) return [`https://${registry}`, `http://${registry}`]
-    return [`${isLoopback(hostname) || hostname === hostName ? 'http' : 'https'}://${registry}`]
+    return [`${isLoopbackHost(hostname) || hostname === hostName ? 'http' : 'https'}://${registry}`]
   }
   const configured = [...(mirrors[registry] ?? []), ...(mirrors['*'] ?? [])]
   const all = [...configured, ...own()].flatMap((url) => [
@@ -197,7 +197,7 @@ export function endpointsOf(
  */
 function onHost(text: string, hostLoopback: string | undefined, isUnverified = false): string {
   const url = new URL(text)
-  const isLocal = isLoopback(url.hostname) || url.hostname === hostName
+  const isLocal = isLoopbackHost(url.hostname) || url.hostname === hostName
   if (hostLoopback === undefined || !isLocal || (url.protocol !== 'http:' && !isUnverified)) return text
   url.hostname = hostLoopback
   return url.href
@@ -230,7 +230,7 @@ class Session {
     const tagOrDigest = this.#reference.digest ?? this.#reference.tag ?? 'latest'
     if (await this.#isUpToDate(tagOrDigest)) return undefined
     const { bytes, digest } = await this.#manifest(tagOrDigest)
-    let manifest = parseManifest(bytes)
+    let manifest = parseImageManifest(bytes)
     if (manifest.kind === 'index') {
       const { architecture } = this.#options
       const entry = pickPlatform(manifest.manifests, architecture)
@@ -243,7 +243,7 @@ class Session {
           `no match for platform linux/${architecture} in manifest: it has ${found}`,
         )
       }
-      manifest = parseManifest((await this.#manifest(entry.digest)).bytes)
+      manifest = parseImageManifest((await this.#manifest(entry.digest)).bytes)
     }
     if (manifest.kind === 'index')
       throw new ImageError('ErrImagePull', 'an image index inside an image index is not supported')
@@ -283,7 +283,7 @@ class Session {
   async #manifest(tagOrDigest: string): Promise<{ bytes: Uint8Array; digest: string }> {
     const expected = tagOrDigest.startsWith('sha256:') ? tagOrDigest : undefined
     const bytes = await this.#document(`manifests/${tagOrDigest}`, expected, manifestTypes)
-    return { bytes, digest: digestOf(this.#options.crypto, bytes) }
+    return { bytes, digest: blobDigestOf(this.#options.crypto, bytes) }
   }
 
   /** Fetches a manifest or config, and verifies it if its digest is known. */
@@ -291,7 +291,7 @@ class Session {
     return await this.#withDeadline(`GET ${path}`, async (signal) => {
       const response = await this.#request(path, { accept, retryBudgetMs: documentRetryBudgetMs, signal })
       const bytes = await readDocument(response, documentBytesMax)
-      const found = digestOf(this.#options.crypto, bytes)
+      const found = blobDigestOf(this.#options.crypto, bytes)
       if (expected !== undefined && found !== expected) {
         throw new ImageError(
           'ErrImagePull',
@@ -395,7 +395,7 @@ class Session {
   #send(request: Parameters<RegistryClient['request']>[0]): Promise<HttpClientResponse> {
     const { client, isUnverified } = this.#options
     const { hostname } = new URL(request.url)
-    const isLocal = isLoopback(hostname) || hostname === new URL(this.#endpoint).hostname
+    const isLocal = isLoopbackHost(hostname) || hostname === new URL(this.#endpoint).hostname
     return client.request(request, isUnverified && isLocal)
   }
 

@@ -26,7 +26,7 @@ import {
   type PodHttpRequest,
   type PodHttpResponse,
   type PodNetwork,
-  type Sandbox,
+  type PodSandbox,
   SandboxNetworkError,
   type SandboxRequest,
 } from './pod-network.ts'
@@ -121,7 +121,7 @@ class CniNetwork implements PodNetwork {
     return undefined
   }
 
-  async setUp(request: SandboxRequest): Promise<Sandbox> {
+  async setUp(request: SandboxRequest): Promise<PodSandbox> {
     const createdAtMs = this.#options.clock.wallMs()
     const hostId = request.hasUserNamespace === true ? this.#freeHostId(request.id) : undefined
     const pending: StoredSandbox = { version: 1, request, ip: '', createdAtMs, hostId }
@@ -196,7 +196,7 @@ class CniNetwork implements PodNetwork {
     }
   }
 
-  async list(): Promise<readonly Sandbox[]> {
+  async list(): Promise<readonly PodSandbox[]> {
     const mounts = new Set(mountPointsUnder(this.#files, '/'))
     const all = this.#readAll()
     // Only the first list adopts sandboxes. A later one could find one that is being torn down.
@@ -285,7 +285,7 @@ class CniNetwork implements PodNetwork {
     return request.usesHostNetwork || (ip !== '' && isMounted(this.#networkPath(request.id)))
   }
 
-  #sandboxOf({ request, ip, otherIp, createdAtMs, hostId }: StoredSandbox, isReady: boolean): Sandbox {
+  #sandboxOf({ request, ip, otherIp, createdAtMs, hostId }: StoredSandbox, isReady: boolean): PodSandbox {
     return {
       id: request.id,
       podUid: request.podUid,

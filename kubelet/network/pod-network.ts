@@ -6,7 +6,7 @@ import type { HealthRequest } from './grpc-health.ts'
 import type { SandboxNamespaces } from '../runtime/oci-runtime.ts'
 
 /** The namespaces and IPs that a pod's containers share. It outlives the containers. */
-export interface Sandbox {
+export interface PodSandbox {
   readonly id: string
   readonly podUid: string
   readonly podNamespace: string
@@ -55,10 +55,10 @@ export interface PodNetwork {
   /** Why the network is not ready, for the node's Ready condition; undefined if it is ready. */
   problem(): string | undefined
   /** @throws Error naming the failed plugin. The sandbox may then be listed, and must be torn down. */
-  setUp(request: SandboxRequest): Promise<Sandbox>
+  setUp(request: SandboxRequest): Promise<PodSandbox>
   /** Releases the IPs and namespaces. Idempotent. */
   tearDown(sandboxId: string): Promise<void>
-  list(): Promise<readonly Sandbox[]>
+  list(): Promise<readonly PodSandbox[]>
   /** Releases the addresses and namespaces that belong to no sandbox. @throws Error; try again later */
   collect?(): Promise<void>
   /** Writes the rules for hostPorts again if the kernel has lost them. @throws Error */
@@ -74,7 +74,7 @@ export interface PodNetwork {
    * @throws Error
    */
   dial(target: {
-    readonly inside?: Sandbox
+    readonly inside?: PodSandbox
     readonly host: string
     readonly port: number
     readonly timeoutMs: number

@@ -5,7 +5,7 @@ import { serviceUnavailable, statusToError } from '../../lib/api/meta/status.ts'
 import { networkPolicies } from '../../lib/api/networking/network-policy.ts'
 import { selectingPolicies } from '../../lib/api/networking/selecting-policies.ts'
 import { listenForKubelet } from '../../addons/proxy/policy-port.ts'
-import { podOf } from '../testing/pod-fixtures.ts'
+import { podWithSpec } from '../testing/pod-fixtures.ts'
 import { SimulatedNode } from '../testing/simulated-node.ts'
 
 const address = { host: 'n1', port: 10_271 }
@@ -22,7 +22,7 @@ async function setup(hasFlag = true, beforePolicy: (node: SimulatedNode) => void
     metadata: { name: 'deny', namespace: 'default' },
     spec: { podSelector: { matchLabels: labels }, policyTypes: ['Egress'] },
   })
-  const jailed = podOf({}, 'jailed')
+  const jailed = podWithSpec({}, 'jailed')
   node.api.set(pods, { ...jailed, metadata: { ...jailed.metadata, labels } })
   await node.create('free')
   const runningAfter = async (delayMs: number) => {
@@ -117,7 +117,7 @@ void t.test('a container that restarts and a new static pod need no API', async 
   await node.run(1_000)
   node.api.isDown = true
   for (const { id } of await node.host.runtime.list()) await node.host.runtime.kill(id, 'SIGKILL')
-  node.files.write('/static.json', JSON.stringify(podOf({}, 'static')), { mode: 0o644 })
+  node.files.write('/static.json', JSON.stringify(podWithSpec({}, 'static')), { mode: 0o644 })
   await node.run(15_000)
   t.match((await node.running()).toSorted(), [/^free\/.*\/1$/, /^static-n1/])
 })

@@ -18,11 +18,11 @@ import { deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
 import { type Address, formatAddress } from '../../lib/platform/network.ts'
 import { untilAborted } from '../../lib/platform/async/signals.ts'
 import { stretched } from '../../lib/platform/timeouts/slowdown.ts'
-import { referenceTo } from '../pods/pod-events.ts'
-import type { Pod } from '../pods/pod.ts'
+import { podReferenceTo } from '../pods/pod-events.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import { isStaticPod } from '../static/local-pod.ts'
 import type { NodePolicies, WorkerContext } from '../pods/worker-context.ts'
-import type { Sandbox } from './pod-network.ts'
+import type { PodSandbox } from './pod-network.ts'
 
 const pollMs = { min: 10, max: 1_000 }
 const warnAfterMs = 5_000
@@ -31,14 +31,14 @@ const requestTimeoutMs = 5_000
 /** The gate of one pod. */
 export class PolicyGate {
   readonly #context: WorkerContext
-  readonly #pod: () => Pod
+  readonly #pod: () => KubeletPod
   readonly #signal: AbortSignal
   /** The latest attempt to update the cache of policies. It resolves with its error, if any. */
   #update: Promise<unknown> | undefined
   #obstacle: string | undefined
 
   /** `pod` returns the latest version, whose labels may change during a wait. */
-  constructor(context: WorkerContext, pod: () => Pod, signal: AbortSignal) {
+  constructor(context: WorkerContext, pod: () => KubeletPod, signal: AbortSignal) {
     this.#context = context
     this.#pod = pod
     this.#signal = signal
@@ -59,7 +59,7 @@ export class PolicyGate {
   }
 
   /** Waits until the pod's policies are enforced. Returns false if `signal` has ended the wait. */
-  async pass(sandbox: Sandbox, signal: AbortSignal): Promise<boolean> {
+  async pass(sandbox: PodSandbox, signal: AbortSignal): Promise<boolean> {
     const { events, platform } = this.#context
     const policies = this.#policies()
     if (policies === undefined) return true
@@ -71,7 +71,7 @@ export class PolicyGate {
         const waitedMs = platform.clock.monotonicMs() - startMs
         if (waitedMs > warnAfterMs) {
           if (!this.#obstacle)
-            events.eventFor(referenceTo(this.#pod()), 'Warning', 'NetworkNotReady', obstacle)
+            events.eventFor(podReferenceTo(this.#pod()), 'Warning', 'NetworkNotReady', obstacle)
           this.#obstacle = obstacle
         }
         const delayMs = Math.min(pollMs.min + Math.round(waitedMs / 4), pollMs.max)
@@ -94,7 +94,7 @@ export class PolicyGate {
 
   async #findObstacle(
     policies: NodePolicies,
-    sandbox: Sandbox,
+    sandbox: PodSandbox,
     signal: AbortSignal,
   ): Promise<string | undefined> {
     const { config, host } = this.#context

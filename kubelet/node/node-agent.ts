@@ -9,7 +9,7 @@ import { deepEqual } from '../../lib/api/meta/json.ts'
 import { ApiError, isAlreadyExists, isConflict, isNotFound } from '../../lib/api/meta/status.ts'
 import type { Node } from '../../lib/api/persisted.ts'
 import type { Lease } from '../../lib/api/types.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { type Clock, formatMicroTime, livenessClock, pollingClock, sleep } from '../../lib/platform/clock.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
@@ -17,7 +17,7 @@ import { Backoff, backoffs } from '../../lib/platform/timeouts/liveness.ts'
 import { jitter, type Random } from '../../lib/platform/random.ts'
 import { withAnySignal } from '../../lib/platform/async/signals.ts'
 import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
-import type { Pressure } from '../eviction/thresholds.ts'
+import type { NodePressure } from '../eviction/thresholds.ts'
 import type { KubeletConfig } from '../kubelet-config.ts'
 import type { NodeHost } from '../host/node-host.ts'
 import type { KubeletPlatform } from '../platform.ts'
@@ -40,11 +40,11 @@ const reportMs = 300_000
 export interface NodeAgentOptions {
   readonly platform: KubeletPlatform
   readonly config: KubeletConfig
-  readonly client: ApiClient
+  readonly client: ComponentClient
   readonly host: NodeHost
   readonly tasks: TaskGroup
   readonly port: () => number
-  readonly pressures: () => ReadonlySet<Pressure>
+  readonly pressures: () => ReadonlySet<NodePressure>
   readonly diskFailure: () => string | undefined
   readonly devices: () => DeviceCounts | undefined
   readonly volumesInUse: () => readonly string[]

@@ -5,7 +5,7 @@ import { simIdentity } from '../../lib/platform/sim/index.ts'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
 import {
   allocatableOf,
-  capacityOf,
+  nodeCapacityOf,
   comparableStatus,
   newNode,
   type NodeObservation,
@@ -58,7 +58,7 @@ const conditions = (more: Partial<NodeObservation>) =>
   )
 
 t.test('allocatable is capacity minus huge pages', async (t) => {
-  const capacity = capacityOf(observation.config, observation.facts)
+  const capacity = nodeCapacityOf(observation.config, observation.facts)
   t.match(capacity, { cpu: '2', memory: '4194304Ki', pods: '110' })
   t.match(allocatableOf({ ...capacity, 'hugepages-2Mi': '1Gi' }), { cpu: '2', memory: '3Gi' })
 })

@@ -15,7 +15,7 @@ import {
 import { managedAttachAnnotation } from '../../lib/api/storage/csi-volumes.ts'
 import type { ContainerImage, Node, NodeCondition } from '../../lib/api/types.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
-import type { Pressure } from '../eviction/thresholds.ts'
+import type { NodePressure } from '../eviction/thresholds.ts'
 import type { ImageSummary } from '../images/image-service.ts'
 import type { KubeletConfig } from '../kubelet-config.ts'
 import type { MachineFacts } from '../host/node-host.ts'
@@ -32,7 +32,7 @@ export interface DeviceCounts {
 
 const imagesShownMax = 50
 
-export function capacityOf(config: KubeletConfig, facts: MachineFacts): ResourceMap {
+export function nodeCapacityOf(config: KubeletConfig, facts: MachineFacts): ResourceMap {
   return {
     cpu: formatQuantity(parseQuantity(`${facts.cpuMillis}m`)),
     memory: `${Math.floor(facts.memoryBytes / 1024)}Ki`,
@@ -84,7 +84,7 @@ export function nodeLabelsOf(config: KubeletConfig, facts: MachineFacts): Resour
 export interface NodeObservation {
   readonly config: KubeletConfig
   readonly facts: MachineFacts
-  readonly pressures: ReadonlySet<Pressure>
+  readonly pressures: ReadonlySet<NodePressure>
   readonly runtime: RuntimeInfo
   readonly images: readonly ImageSummary[]
   readonly devices?: DeviceCounts | undefined
@@ -122,7 +122,7 @@ export function newNode(observation: NodeObservation): Node {
 /** Returns the Node with an updated status and heartbeat times. */
 export function withNodeStatus(node: Node, observation: NodeObservation): Node {
   const { config, facts, runtime, devices } = observation
-  const capacity = { ...extendedOf(node), ...capacityOf(config, facts), ...devices?.capacity }
+  const capacity = { ...extendedOf(node), ...nodeCapacityOf(config, facts), ...devices?.capacity }
   const version = gitVersionOf((config.features ?? defaultFeatures).version)
   return {
     ...node,
@@ -179,7 +179,7 @@ function nodeConditions(
   const ready = runtime.isReal
     ? 'kubelet is posting ready status'
     : 'kubelet is posting ready status; containers are simulated on this node, no process runs'
-  const pressure = (what: Pressure, isLow = pressures.has(what)): NodeCondition => ({
+  const pressure = (what: NodePressure, isLow = pressures.has(what)): NodeCondition => ({
     type: `${what}Pressure`,
     status: isLow ? 'True' : 'False',
     reason: isLow

@@ -1,14 +1,14 @@
 import t from 'tap'
 import type { Node, PodSpec } from '../../lib/api/types.ts'
 import { type AdmissionInput, admitPod } from './admission.ts'
-import { containerOf, podOf } from '../testing/pod-fixtures.ts'
+import { testContainer, podWithSpec } from '../testing/pod-fixtures.ts'
 
 const requesting = (cpu: string, name = 'web') =>
-  podOf({ containers: [containerOf('c', { resources: { requests: { cpu, memory: '1Mi' } } })] }, name)
+  podWithSpec({ containers: [testContainer('c', { resources: { requests: { cpu, memory: '1Mi' } } })] }, name)
 
 function admit(spec: Partial<PodSpec>, more: Partial<AdmissionInput> = {}) {
   return admitPod({
-    pod: podOf(spec),
+    pod: podWithSpec(spec),
     nodeName: 'n1',
     node: undefined,
     allocatable: { cpu: '2', memory: '1Gi', pods: '3' },
@@ -36,7 +36,7 @@ t.test('requests of the other pods count', async (t) => {
 
 t.test('an extended resource is checked only if the node advertises it', async (t) => {
   const limits = { 'example.com/gpu': '2' }
-  const containers = [containerOf('c', { resources: { requests: limits, limits } })]
+  const containers = [testContainer('c', { resources: { requests: limits, limits } })]
   const node: Node = {
     apiVersion: 'v1',
     kind: 'Node',
@@ -45,20 +45,20 @@ t.test('an extended resource is checked only if the node advertises it', async (
   }
   t.equal(admit({ containers }), undefined)
   t.equal(admit({ containers }, { node }), undefined)
-  const others = [podOf({ containers }, 'other')]
+  const others = [podWithSpec({ containers }, 'other')]
   t.equal(admit({ containers }, { node, others })?.reason, 'OutOfexample.com/gpu')
 })
 
 t.test('a pod with an AppArmor profile is rejected on a node without AppArmor', async (t) => {
   const securityContext = { appArmorProfile: { type: 'Localhost', localhostProfile: 'tight' } }
-  const containers = [containerOf('c', { securityContext })]
+  const containers = [testContainer('c', { securityContext })]
   t.match(admit({ containers }), { reason: 'AppArmor', message: /Cannot enforce AppArmor/ })
   t.equal(admit({ containers }, { hasAppArmor: true }), undefined)
   t.equal(admit({ securityContext: { appArmorProfile: { type: 'Unconfined' } } }), undefined)
 })
 
 t.test('the pod limit is enforced', async (t) => {
-  const others = ['a', 'b', 'c'].map((name) => podOf({}, name))
+  const others = ['a', 'b', 'c'].map((name) => podWithSpec({}, name))
   t.equal(admit({}, { others })?.reason, 'OutOfpods')
 })
 
@@ -73,19 +73,19 @@ t.test('node affinity is checked again at admission', async (t) => {
 })
 
 t.test('a conflicting host port is rejected', async (t) => {
-  const containers = [containerOf('c', { ports: [{ containerPort: 80, hostPort: 8080 }] })]
-  t.equal(admit({ containers }, { others: [podOf({ containers }, 'other')] })?.reason, 'NodePorts')
+  const containers = [testContainer('c', { ports: [{ containerPort: 80, hostPort: 8080 }] })]
+  t.equal(admit({ containers }, { others: [podWithSpec({ containers }, 'other')] })?.reason, 'NodePorts')
   t.equal(admit({ containers }), undefined)
   const initContainers = containers.map((one) => ({ ...one, name: 's', restartPolicy: 'Always' as const }))
-  t.equal(admit({ initContainers }, { others: [podOf({ containers }, 'other')] })?.reason, 'NodePorts')
+  t.equal(admit({ initContainers }, { others: [podWithSpec({ containers }, 'other')] })?.reason, 'NodePorts')
 })
 
 t.test('the same host port on different host IPs does not conflict', async (t) => {
   const on = (hostIP: string) => ({
-    containers: [containerOf('c', { ports: [{ containerPort: 80, hostPort: 8080, hostIP }] })],
+    containers: [testContainer('c', { ports: [{ containerPort: 80, hostPort: 8080, hostIP }] })],
   })
   const clash = (own: string, other: string) =>
-    admit(on(own), { others: [podOf(on(other), 'other')] })?.reason
+    admit(on(own), { others: [podWithSpec(on(other), 'other')] })?.reason
   t.equal(clash('127.0.0.1', '10.0.0.1'), undefined)
   t.equal(clash('10.0.0.1', '10.0.0.1'), 'NodePorts')
   t.equal(clash('127.0.0.1', '0.0.0.0'), 'NodePorts')

@@ -16,32 +16,32 @@ import {
 } from '../../lib/api/meta/quantity.ts'
 import { isTaintTolerated } from '../../lib/api/core/taints.ts'
 import type { Node } from '../../lib/api/types.ts'
-import type { Pressure } from '../eviction/thresholds.ts'
+import type { NodePressure } from '../eviction/thresholds.ts'
 import { isExtendedResource } from '../node/node-object.ts'
 import { isCriticalPod } from './pod-model.ts'
-import type { Pod } from './pod.ts'
+import type { KubeletPod } from './pod.ts'
 import { forbiddenSysctl } from './sysctls.ts'
 
-export interface Rejection {
+export interface AdmissionRejection {
   readonly reason: string
   readonly message: string
 }
 
 export interface AdmissionInput {
-  readonly pod: Pod
+  readonly pod: KubeletPod
   readonly nodeName: string
   /** The cached Node; undefined before registration. */
   readonly node: Node | undefined
   readonly allocatable: Readonly<Record<string, string | number>>
   readonly hasAppArmor: boolean
   readonly allowedUnsafeSysctls?: readonly string[] | undefined
-  readonly pressures: ReadonlySet<Pressure>
+  readonly pressures: ReadonlySet<NodePressure>
   /** The pods that have already been admitted and have not finished. */
-  readonly others: readonly Pod[]
+  readonly others: readonly KubeletPod[]
 }
 
 /** Returns undefined if the pod is admitted. */
-export function admitPod(input: AdmissionInput): Rejection | undefined {
+export function admitPod(input: AdmissionInput): AdmissionRejection | undefined {
   const { pod, nodeName, node, others } = input
   if (pod.spec.nodeName !== nodeName) {
     return {
@@ -73,7 +73,7 @@ export function admitPod(input: AdmissionInput): Rejection | undefined {
 /**
  * Under memory pressure, BestEffort pods are rejected. Under any other pressure, all non-critical pods are.
  */
-function pressureProblem({ pod, pressures }: AdmissionInput): Rejection | undefined {
+function pressureProblem({ pod, pressures }: AdmissionInput): AdmissionRejection | undefined {
   const { tolerations = [] } = pod.spec
   if (pressures.size === 0 || isCriticalPod(pod)) return undefined
   const isMemoryOnly = pressures.size === 1 && pressures.has('Memory')
@@ -85,7 +85,7 @@ function pressureProblem({ pod, pressures }: AdmissionInput): Rejection | undefi
 }
 
 /** A pod that requests a profile must not run unconfined. */
-function appArmorProblem({ pod, hasAppArmor }: AdmissionInput): Rejection | undefined {
+function appArmorProblem({ pod, hasAppArmor }: AdmissionInput): AdmissionRejection | undefined {
   const { spec } = pod
   const needsAppArmor = [spec, ...(spec.initContainers ?? []), ...spec.containers].some((one) => {
     const type = one?.securityContext?.appArmorProfile?.type
@@ -99,7 +99,12 @@ function appArmorProblem({ pod, hasAppArmor }: AdmissionInput): Rejection | unde
 }
 
 /** Rejects the pod if its requests do not fit. */
-export function checkResources({ pod, others, allocatable, node }: AdmissionInput): Rejection | undefined {
+export function checkResources({
+  pod,
+  others,
+  allocatable,
+  node,
+}: AdmissionInput): AdmissionRejection | undefined {
   const podsMax = Number(allocatable.pods ?? 110)
   if (others.length + 1 > podsMax) return outOfResource('pods', 1, others.length, podsMax)
   for (const [name, wanted] of podRequests(pod)) {
@@ -118,7 +123,7 @@ export function checkResources({ pod, others, allocatable, node }: AdmissionInpu
   return undefined
 }
 
-function outOfResource(name: string, requested: number, used: number, capacity: number): Rejection {
+function outOfResource(name: string, requested: number, used: number, capacity: number): AdmissionRejection {
   const message = `Node didn't have enough resource: ${name}, requested: ${requested}, used: ${used}, capacity: ${capacity}`
   return { reason: `OutOf${name}`, message }
 }
@@ -127,7 +132,7 @@ function securityContextProblem({
   pod,
   node,
   allowedUnsafeSysctls = [],
-}: AdmissionInput): Rejection | undefined {
+}: AdmissionInput): AdmissionRejection | undefined {
   const sysctl = forbiddenSysctl(pod.spec, allowedUnsafeSysctls)
   if (sysctl !== undefined) return { reason: 'SysctlForbidden', message: `forbidden sysctl: ${sysctl}` }
   const isStrict = pod.spec.securityContext.supplementalGroupsPolicy === 'Strict'
@@ -144,7 +149,7 @@ interface HostPort {
   readonly ip: string
 }
 
-function portsOf(pod: Pod): readonly HostPort[] {
+function portsOf(pod: KubeletPod): readonly HostPort[] {
   const { containers, initContainers = [] } = pod.spec
   return [...initContainers.filter(isSidecar), ...containers].flatMap((container) =>
     (container.ports ?? [])
@@ -156,7 +161,7 @@ function portsOf(pod: Pod): readonly HostPort[] {
   )
 }
 
-function checkHostPorts(pod: Pod, others: readonly Pod[]): Rejection | undefined {
+function checkHostPorts(pod: KubeletPod, others: readonly KubeletPod[]): AdmissionRejection | undefined {
   const taken = others.flatMap(portsOf)
   const conflicting = portsOf(pod).find((port) =>
     taken.some(({ key, ip }) => key === port.key && (ip === '' || port.ip === '' || ip === port.ip)),

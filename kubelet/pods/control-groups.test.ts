@@ -1,10 +1,10 @@
 import t from 'tap'
 import type { ResourceRequirements } from '../../lib/api/types.ts'
 import { qosCgroups, podGroup } from './control-groups.ts'
-import { containerOf, podOf } from '../testing/pod-fixtures.ts'
+import { testContainer, podWithSpec } from '../testing/pod-fixtures.ts'
 
 const podWith = (...all: ResourceRequirements[]) =>
-  podOf({ containers: all.map((resources, index) => containerOf(`c${index}`, { resources })) })
+  podWithSpec({ containers: all.map((resources, index) => testContainer(`c${index}`, { resources })) })
 const requesting = (cpu: string) => podWith({ requests: { cpu } })
 
 t.test("a pod's cgroup is under its QoS class and weighted by its requests", async (t) => {
@@ -13,7 +13,7 @@ t.test("a pod's cgroup is under its QoS class and weighted by its requests", asy
     path: 'kubepods/burstable/poduid-web',
     resources: { cpuShares: 1024 },
   })
-  t.match(podGroup(podOf(), 99), {
+  t.match(podGroup(podWithSpec(), 99), {
     path: 'kubepods/besteffort/poduid-web',
     resources: { cpuShares: 2, pidsLimit: 99 },
   })
@@ -29,7 +29,7 @@ t.test('a pod is limited when each of its containers is', async (t) => {
 })
 
 t.test('the Burstable cgroup is weighted by total requests, and BestEffort has the minimum', async (t) => {
-  const groups = qosCgroups([requesting('1'), requesting('500m'), podOf()], 4000)
+  const groups = qosCgroups([requesting('1'), requesting('500m'), podWithSpec()], 4000)
   t.same(
     groups.map(({ path, resources }) => [path, resources.cpuShares]),
     [

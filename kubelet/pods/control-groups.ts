@@ -12,7 +12,7 @@
  */
 import { podLimits, podRequests, qosClass } from '../../lib/api/core/pod-resources.ts'
 import { parseQuantity, toMilli, toWhole } from '../../lib/api/meta/quantity.ts'
-import type { Pod } from './pod.ts'
+import type { KubeletPod } from './pod.ts'
 import type { GroupResources } from '../runtime/oci-runtime.ts'
 
 export interface ControlGroup {
@@ -42,7 +42,7 @@ const classPaths = {
 }
 
 /** `kubepods[/burstable|/besteffort]/pod<uid>` */
-export function podGroupPath(pod: Pod): string {
+export function podGroupPath(pod: KubeletPod): string {
   return `${classPaths[qosClass(pod)]}/pod${pod.metadata.uid}`
 }
 
@@ -53,7 +53,7 @@ export function possibleGroupPaths(podUid: string): readonly string[] {
 
 /** The pod's cgroup. A resource is limited only if every container has a limit above zero. */
 export function podGroup(
-  pod: Pod,
+  pod: KubeletPod,
   pidsLimit: number | undefined,
   cpuPeriodUs = cpuPeriodUsDefault,
 ): ControlGroup {
@@ -80,7 +80,7 @@ export function podGroup(
 }
 
 /** The `kubepods` and QoS cgroups for the given active pods. */
-export function qosCgroups(pods: readonly Pod[], nodeCpuMillis: number): readonly ControlGroup[] {
+export function qosCgroups(pods: readonly KubeletPod[], nodeCpuMillis: number): readonly ControlGroup[] {
   const cpuPeriodUs = cpuPeriodUsDefault
   const burstable = pods.filter((pod) => qosClass(pod) === 'Burstable')
   const requestedMillis = burstable.reduce((sum, pod) => sum + requestedCpu(pod), 0)
@@ -91,7 +91,7 @@ export function qosCgroups(pods: readonly Pod[], nodeCpuMillis: number): readonl
   ]
 }
 
-function requestedCpu(pod: Pod): number {
+function requestedCpu(pod: KubeletPod): number {
   const cpu = podRequests(pod).get('cpu')
   return cpu === undefined ? 0 : toMilli(cpu)
 }

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { nodes } from '../../lib/api/core/node.ts'
 import { hugePageLimitsOf, hugePageVolumeOf } from './huge-pages.ts'
-import { containerOf, podOf } from '../testing/pod-fixtures.ts'
+import { testContainer, podWithSpec } from '../testing/pod-fixtures.ts'
 import { SimulatedNode } from '../testing/simulated-node.ts'
 
 const hugePages = [
@@ -9,7 +9,7 @@ const hugePages = [
   { pageBytes: 1 << 30, count: 1 },
 ]
 const requesting = (limits: Readonly<Record<string, string>>) =>
-  containerOf('c', { resources: { limits, requests: limits } })
+  testContainer('c', { resources: { limits, requests: limits } })
 
 t.test('huge pages are advertised and subtracted from allocatable memory', async (t) => {
   const node = new SimulatedNode({ hugePages })
@@ -34,8 +34,8 @@ t.test('the limit is zero for a page size that the container did not request', a
 })
 
 t.test("a volume's page size comes from its medium, or from the pod's only size", async (t) => {
-  const pod = podOf({ containers: [requesting({ 'hugepages-2Mi': '4Mi', 'hugepages-1Gi': '1Gi' })] })
+  const pod = podWithSpec({ containers: [requesting({ 'hugepages-2Mi': '4Mi', 'hugepages-1Gi': '1Gi' })] })
   t.same(hugePageVolumeOf(pod, 'HugePages-2Mi'), { pageBytes: 2 << 20, limitBytes: 4 << 20 })
   t.throws(() => hugePageVolumeOf(pod, 'HugePages'), /several sizes/)
-  t.throws(() => hugePageVolumeOf(podOf(), 'HugePages'), /needs a container with a limit/)
+  t.throws(() => hugePageVolumeOf(podWithSpec(), 'HugePages'), /needs a container with a limit/)
 })

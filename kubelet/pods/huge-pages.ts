@@ -5,9 +5,9 @@
 import { podLimits } from '../../lib/api/core/pod-resources.ts'
 import { formatQuantity, parseQuantity, quantityOf, toWhole } from '../../lib/api/meta/quantity.ts'
 import type { Container } from '../../lib/api/types.ts'
-import type { Pod } from './pod.ts'
+import type { KubeletPod } from './pod.ts'
 import type { HugePageLimit } from '../runtime/oci-runtime.ts'
-import { VolumeError } from '../volumes/volume-content.ts'
+import { VolumeSetupError } from '../volumes/volume-content.ts'
 
 /** The preallocated pages of one size. */
 export interface HugePagePool {
@@ -44,7 +44,7 @@ export function hugePageLimitsOf(
 
 /** An emptyDir's page size, and the pod's limit for that size. @throws VolumeError */
 export function hugePageVolumeOf(
-  pod: Pod,
+  pod: KubeletPod,
   medium: string,
 ): { readonly pageBytes: number; readonly limitBytes: number } {
   const [, size] = medium.split('-')
@@ -53,9 +53,13 @@ export function hugePageVolumeOf(
   )
   const [only] = matching
   if (only === undefined)
-    throw new VolumeError(`medium ${medium} needs a container with a limit of ${prefix}${size ?? '<size>'}`)
+    throw new VolumeSetupError(
+      `medium ${medium} needs a container with a limit of ${prefix}${size ?? '<size>'}`,
+    )
   if (matching.length > 1)
-    throw new VolumeError(`the pod has huge pages of several sizes: specify one, as in medium HugePages-2Mi`)
+    throw new VolumeSetupError(
+      `the pod has huge pages of several sizes: specify one, as in medium HugePages-2Mi`,
+    )
   const [name, limit] = only
   return { pageBytes: toWhole(parseQuantity(name.slice(prefix.length))), limitBytes: toWhole(limit) }
 }

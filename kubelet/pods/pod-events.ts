@@ -3,10 +3,10 @@ import { findCondition } from '../../lib/api/meta/conditions.ts'
 import type { Container, ContainerStatus, ObjectReference, PodStatus } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { allContainersOf, ephemeralContainersOf, initContainersOf } from './pod-model.ts'
-import type { Pod } from './pod.ts'
+import type { KubeletPod } from './pod.ts'
 
 /** The pod, or one of its containers. */
-export function referenceTo(pod: Pod, container?: Container): ObjectReference {
+export function podReferenceTo(pod: KubeletPod, container?: Container): ObjectReference {
   const { metadata } = pod
   const has = (all: readonly Container[]) => all.some(({ name }) => name === container?.name)
   const list = has(initContainersOf(pod))
@@ -34,7 +34,7 @@ interface BackoffEvent {
 
 /** The containers that have just entered a backoff, with the messages of their BackOff events. */
 export function newBackoffs(
-  pod: Pod,
+  pod: KubeletPod,
   before: PodStatus | undefined,
   after: PodStatus,
 ): readonly BackoffEvent[] {
@@ -55,7 +55,7 @@ export function newBackoffs(
 /** The events for the changes of a pod's resize conditions. */
 export function resizeEvents(
   minor: number,
-  pod: Pod,
+  pod: KubeletPod,
   before: PodStatus | undefined,
   after: PodStatus,
 ): readonly (readonly [type: 'Normal' | 'Warning', reason: string, message: string])[] {

@@ -17,13 +17,13 @@ import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { deferred } from '../../lib/platform/async/deferred.ts'
 import { untilAborted } from '../../lib/platform/async/signals.ts'
 import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
-import { type AdmissionInput, admitPod, type Rejection } from './admission.ts'
+import { type AdmissionInput, admitPod, type AdmissionRejection } from './admission.ts'
 import { podsOnNode, removePod, removeSandboxLater } from './pod-removal.ts'
 import { qosCgroups } from './control-groups.ts'
-import type { Pressure } from '../eviction/thresholds.ts'
-import type { Sandbox } from '../network/pod-network.ts'
+import type { NodePressure } from '../eviction/thresholds.ts'
+import type { PodSandbox } from '../network/pod-network.ts'
 import { graceSecondsOf } from './pod-plan.ts'
-import type { Pod } from './pod.ts'
+import type { KubeletPod } from './pod.ts'
 import { admitResize } from './resize.ts'
 import { PodWorker } from './pod-worker.ts'
 import type { StatusManager } from './status-manager.ts'
@@ -38,7 +38,7 @@ export interface PodManagerOptions {
   /** Reads the Node from the apiserver, retrying until it succeeds. */
   readonly fetchNode: (signal: AbortSignal) => Promise<Node>
   readonly allocatable: Readonly<Record<string, string | number>>
-  readonly pressures: () => ReadonlySet<Pressure>
+  readonly pressures: () => ReadonlySet<NodePressure>
 }
 
 interface Entry {
@@ -46,7 +46,7 @@ interface Entry {
   /** The pod was deleted, so its state is removed once it has terminated. */
   isGone: boolean
   /** The desired pod while its resize is deferred. */
-  deferred: Pod | undefined
+  deferred: KubeletPod | undefined
 }
 
 export class PodManager {
@@ -58,14 +58,14 @@ export class PodManager {
   readonly #awaitingNode = new Set<string>()
   readonly #firstList = deferred()
   /** The sandboxes of an earlier kubelet that no worker has taken over yet. */
-  #unclaimed: readonly Sandbox[] = []
+  #unclaimed: readonly PodSandbox[] = []
 
   constructor(options: PodManagerOptions) {
     this.#options = options
   }
 
   /** Pods with a worker. */
-  get pods(): readonly Pod[] {
+  get pods(): readonly KubeletPod[] {
     return Array.from(this.#entries.values(), ({ worker }) => worker.pod)
   }
 
@@ -97,7 +97,7 @@ export class PodManager {
   }
 
   /** Adds or updates a pod from the apiserver or a static manifest. */
-  set(stored: Pod): void {
+  set(stored: KubeletPod): void {
     const pod = withoutDisabledFields(this.#options.context.features, stored)
     const uid = pod.metadata.uid
     const entry = this.#entries.get(uid)
@@ -119,7 +119,7 @@ export class PodManager {
   }
 
   /** A resize is applied only if it fits on the node. */
-  #update(entry: Entry, wanted: Pod): void {
+  #update(entry: Entry, wanted: KubeletPod): void {
     const { worker } = entry
     const { pod, pending, isResized } = admitResize(wanted, worker.pod, () =>
       this.#admissionInput(this.#options.node(), wanted.metadata.uid),
@@ -136,7 +136,7 @@ export class PodManager {
       if (entry.deferred !== undefined && !entry.worker.isFinished) this.#update(entry, entry.deferred)
   }
 
-  #accept(pod: Pod): void {
+  #accept(pod: KubeletPod): void {
     const { context } = this.#options
     if (!isPodTerminal(pod)) this.#checkpoint(pod)
     this.#start(pod)
@@ -149,7 +149,7 @@ export class PodManager {
   }
 
   /** Handles the removal of a pod from the apiserver or the manifest directory. */
-  delete(pod: Pod): void {
+  delete(pod: KubeletPod): void {
     const uid = pod.metadata.uid
     this.#options.status.forget(uid)
     this.#rejected.delete(uid)
@@ -189,7 +189,7 @@ export class PodManager {
     await Promise.all(Array.from(this.#entries.values(), ({ worker }) => worker.close()))
   }
 
-  #start(pod: Pod): void {
+  #start(pod: KubeletPod): void {
     const uid = pod.metadata.uid
     const worker = new PodWorker({
       context: this.#options.context,
@@ -227,7 +227,7 @@ export class PodManager {
   }
 
   /** A crash can leave a pod with several sandboxes. Keeps the best one and removes the others. */
-  #claimSandbox(uid: string): Sandbox | undefined {
+  #claimSandbox(uid: string): PodSandbox | undefined {
     const [best, ...others] = this.#unclaimed
       .filter(({ podUid }) => podUid === uid)
       .sort((a, b) => Number(b.isReady) - Number(a.isReady) || b.createdAtMs - a.createdAtMs)
@@ -236,7 +236,7 @@ export class PodManager {
     return best
   }
 
-  #admit(pod: Pod): boolean {
+  #admit(pod: KubeletPod): boolean {
     const rejection = this.#rejectionOf(pod, this.#options.node())
     sometimes('kubelet: a pod is rejected at admission', rejection !== undefined)
     if (rejection === undefined) return true
@@ -249,7 +249,7 @@ export class PodManager {
     return false
   }
 
-  #rejectionOf(pod: Pod, node: Node | undefined): Rejection | undefined {
+  #rejectionOf(pod: KubeletPod, node: Node | undefined): AdmissionRejection | undefined {
     return admitPod({ pod, ...this.#admissionInput(node, pod.metadata.uid) })
   }
 
@@ -271,7 +271,7 @@ export class PodManager {
     }
   }
 
-  #admitByCurrentState(pod: Pod): void {
+  #admitByCurrentState(pod: KubeletPod): void {
     const { tasks, fetchNode } = this.#options
     const uid = pod.metadata.uid
     if (this.#awaitingNode.has(uid)) return
@@ -290,7 +290,7 @@ export class PodManager {
     })
   }
 
-  #reject(pod: Pod, { reason, message: cause }: Rejection): void {
+  #reject(pod: KubeletPod, { reason, message: cause }: AdmissionRejection): void {
     const { context } = this.#options
     const message = `Pod was rejected: ${cause}`
     const startTime = formatTime(context.platform.clock.wallMs())
@@ -310,7 +310,7 @@ export class PodManager {
     context.report(pod, refusal, true)
   }
 
-  #checkpoint(pod: Pod): void {
+  #checkpoint(pod: KubeletPod): void {
     const { tasks, context } = this.#options
     tasks.run('checkpoint a pod', () => context.host.checkpoints.save(pod))
   }

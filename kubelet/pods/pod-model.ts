@@ -6,8 +6,8 @@
 import { restartActionOf, restartsAfter } from '../../lib/api/core/restart-rules.ts'
 import type { Container, EphemeralContainer } from '../../lib/api/types.ts'
 import type { BackoffState } from './backoff.ts'
-import type { Sandbox } from '../network/pod-network.ts'
-import type { Pod } from './pod.ts'
+import type { PodSandbox } from '../network/pod-network.ts'
+import type { KubeletPod } from './pod.ts'
 import type { ContainerKind, ContainerRecord } from '../runtime/oci-runtime.ts'
 import { isStaticPod } from '../static/local-pod.ts'
 import { isSidecar } from '../../lib/api/core/pod-resources.ts'
@@ -15,7 +15,7 @@ import { isSidecar } from '../../lib/api/core/pod-resources.ts'
 export type ContainerOperation = 'pulling' | 'starting' | 'resizing' | 'killing' | 'removing'
 
 /** The `waiting` state of a container status. */
-export interface Waiting {
+export interface WaitingState {
   readonly reason: string
   readonly message: string
 }
@@ -42,14 +42,14 @@ export interface Termination {
 }
 
 /** A failed attempt, which is retried after the backoff. */
-export interface Failure {
+export interface AttemptFailure {
   readonly atMs: number
   readonly backoff: BackoffState
-  readonly waiting: Waiting
+  readonly waiting: WaitingState
 }
 
 /** The last state of a container that the kubelet stops because its image or resources have changed. */
-export interface Replaced {
+export interface ReplacedContainer {
   readonly record: ContainerRecord
   readonly probeState: ProbeState | undefined
 }
@@ -66,19 +66,19 @@ export interface ContainerWork {
   /** When the container last exited. */
   readonly exitedAtMs?: number | undefined
   /** The last pull, start or resize failure. Cleared on success. */
-  readonly failure?: Failure | undefined
+  readonly failure?: AttemptFailure | undefined
   /**
    * Set until the replacement container has started or has failed to start. The replacement starts regardless
    * of the restartPolicy.
    */
-  readonly replaced?: Replaced | undefined
+  readonly replaced?: ReplacedContainer | undefined
 }
 
 export interface PodObservation {
-  readonly sandbox: Sandbox | undefined
+  readonly sandbox: PodSandbox | undefined
   readonly sandboxWork: {
     readonly operation?: 'creating' | 'removing' | undefined
-    readonly failure?: Failure | undefined
+    readonly failure?: AttemptFailure | undefined
   }
   /** Includes exited containers. */
   readonly containers: readonly ContainerRecord[]
@@ -88,7 +88,7 @@ export interface PodObservation {
 }
 
 export interface PodView {
-  readonly pod: Pod
+  readonly pod: KubeletPod
   readonly observed: PodObservation
   readonly nowMs: number
 }
@@ -97,7 +97,7 @@ const unknownExitCode = 137
 const criticalPriority = 2_000_000_000
 
 /** Critical pods are admitted under node pressure and are never evicted because of it. */
-export function isCriticalPod(pod: Pod): boolean {
+export function isCriticalPod(pod: KubeletPod): boolean {
   return isStaticPod(pod) || (pod.spec.priority ?? 0) >= criticalPriority
 }
 
@@ -142,7 +142,7 @@ export function isAlive(record: ContainerRecord | undefined): boolean {
 
 /** Applies the restart rules and policies to an exited container. */
 export function shouldRestart(
-  pod: Pod,
+  pod: KubeletPod,
   container: Container,
   kind: ContainerKind,
   exitCode = unknownExitCode,
@@ -157,7 +157,7 @@ export function shouldRestart(
  * Whether a container's exit matches a `RestartAllContainers` rule, and the pod has not been restarted for
  * that exit yet.
  */
-export function mustRestartAll(pod: Pod, observed: PodObservation): boolean {
+export function mustRestartAll(pod: KubeletPod, observed: PodObservation): boolean {
   return [...initContainersOf(pod), ...mainContainersOf(pod)].some((container) => {
     const record = container.restartPolicyRules && latestRecord(observed, container.name)
     if (record?.state !== 'exited' || isSuperseded(record)) return false
@@ -178,7 +178,7 @@ export function isSuperseded(record: ContainerRecord): boolean {
 }
 
 /** Whether the container has an operation in flight. */
-export function isBusy(observed: PodObservation, name: string): boolean {
+export function isContainerBusy(observed: PodObservation, name: string): boolean {
   return observed.work.get(name)?.operation !== undefined
 }
 
@@ -188,18 +188,18 @@ export function isIdle(observed: PodObservation): boolean {
   return ![...observed.work.values()].some(({ operation }) => operation !== undefined)
 }
 
-export function initContainersOf(pod: Pod): readonly Container[] {
+export function initContainersOf(pod: KubeletPod): readonly Container[] {
   return pod.spec.initContainers ?? []
 }
 
-export function mainContainersOf(pod: Pod): readonly Container[] {
+export function mainContainersOf(pod: KubeletPod): readonly Container[] {
   return pod.spec.containers
 }
 
-export function ephemeralContainersOf(pod: Pod): readonly EphemeralContainer[] {
+export function ephemeralContainersOf(pod: KubeletPod): readonly EphemeralContainer[] {
   return pod.spec.ephemeralContainers ?? []
 }
 
-export function allContainersOf(pod: Pod): readonly Container[] {
+export function allContainersOf(pod: KubeletPod): readonly Container[] {
   return [...initContainersOf(pod), ...mainContainersOf(pod), ...ephemeralContainersOf(pod)]
 }

@@ -19,10 +19,10 @@ import {
   allContainersOf,
   deadlineMsOf,
   ephemeralContainersOf,
-  type Failure,
+  type AttemptFailure,
   initContainersOf,
   isAlive,
-  isBusy,
+  isContainerBusy,
   isIdle,
   isSuperseded,
   latestRecord,
@@ -34,9 +34,9 @@ import {
   shouldRestart,
   type Termination,
 } from './pod-model.ts'
-import type { Pod } from './pod.ts'
+import type { KubeletPod } from './pod.ts'
 import type { ContainerKind, ContainerRecord } from '../runtime/oci-runtime.ts'
-import { resizeOf } from './resize.ts'
+import { containerResizeOf } from './resize.ts'
 import { containerSpecHash } from '../containers/spec-hash.ts'
 import { isSidecar } from '../../lib/api/core/pod-resources.ts'
 
@@ -85,7 +85,7 @@ export function planPod(view: PodView): PodPlan {
 }
 
 /** Whether no container will run again, which makes the phase Succeeded or Failed. */
-export function isPodDone(pod: Pod, observed: PodObservation): boolean {
+export function isPodDone(pod: KubeletPod, observed: PodObservation): boolean {
   if (mustRestartAll(pod, observed)) return false
   const hasFailedInit = initContainersOf(pod).some((container) => {
     const record = latestRecord(observed, container.name)
@@ -104,13 +104,13 @@ export function isPodDone(pod: Pod, observed: PodObservation): boolean {
   })
 }
 
-export function graceSecondsOf(pod: Pod): number {
+export function graceSecondsOf(pod: KubeletPod): number {
   return pod.spec.terminationGracePeriodSeconds
 }
 
 /** Collects the actions of one pass. */
 class Planning {
-  readonly #pod: Pod
+  readonly #pod: KubeletPod
   readonly #observed: PodObservation
   readonly #nowMs: number
   readonly #actions: PodAction[] = []
@@ -176,7 +176,7 @@ class Planning {
       byName.set(record.containerName, [...(byName.get(record.containerName) ?? []), record])
     }
     for (const [name, records] of byName) {
-      if (isBusy(this.#observed, name) || this.#hasActionFor(name)) continue
+      if (isContainerBusy(this.#observed, name) || this.#hasActionFor(name)) continue
       const oldest = records
         .sort((a, b) => b.attempt - a.attempt)
         .slice(2)
@@ -256,7 +256,7 @@ class Planning {
   }
 
   #runContainer(container: Container, type: ContainerKind): void {
-    if (isBusy(this.#observed, container.name)) return
+    if (isContainerBusy(this.#observed, container.name)) return
     const record = latestRecord(this.#observed, container.name)
     if (record === undefined) {
       this.#start(container, type, 0)
@@ -297,7 +297,7 @@ class Planning {
   }
 
   #resize(container: Container, record: ContainerRecord, graceMs: number): void {
-    const resize = record.kind === 'ephemeral' ? 'none' : resizeOf(this.#pod, container, record)
+    const resize = record.kind === 'ephemeral' ? 'none' : containerResizeOf(this.#pod, container, record)
     if (resize === 'restart') this.#kill(record, this.#nowMs + graceMs, 'Resized')
     if (resize === 'in-place' && !this.#mustWaitFor(this.#observed.work.get(container.name)?.failure))
       this.#actions.push({ kind: 'resize-container', container, record })
@@ -312,12 +312,12 @@ class Planning {
   }
 
   #kill(record: ContainerRecord, deadlineMs: number, reason: string): void {
-    if (isBusy(this.#observed, record.containerName)) return
+    if (isContainerBusy(this.#observed, record.containerName)) return
     const container = allContainersOf(this.#pod).find((candidate) => candidate.name === record.containerName)
     this.#actions.push({ kind: 'kill-container', record, container, deadlineMs, reason })
   }
 
-  #mustWaitFor(failure: Failure | undefined): boolean {
+  #mustWaitFor(failure: AttemptFailure | undefined): boolean {
     if (failure === undefined) return false
     const atMs = retryAtMs(failure.backoff, failure.atMs)
     if (atMs <= this.#nowMs) return false

@@ -9,8 +9,8 @@
  */
 import { assert, unreachable } from '../../lib/platform/assert.ts'
 import { nextBackoff, quickBackoff } from './backoff.ts'
-import type { Sandbox } from '../network/pod-network.ts'
-import { deadlineMsOf, type Failure, type PodObservation, type Termination } from './pod-model.ts'
+import type { PodSandbox } from '../network/pod-network.ts'
+import { deadlineMsOf, type AttemptFailure, type PodObservation, type Termination } from './pod-model.ts'
 
 type Lifecycle =
   | { readonly kind: 'active' }
@@ -20,8 +20,11 @@ type Lifecycle =
 
 type SandboxState =
   /** `failure` is the failure of the last attempt to create the sandbox. */
-  | { readonly kind: 'absent' | 'creating'; readonly failure?: Failure & { readonly isOfNetwork: boolean } }
-  | { readonly kind: 'present' | 'removing'; readonly current: Sandbox }
+  | {
+      readonly kind: 'absent' | 'creating'
+      readonly failure?: AttemptFailure & { readonly isOfNetwork: boolean }
+    }
+  | { readonly kind: 'present' | 'removing'; readonly current: PodSandbox }
 
 export interface PodState {
   readonly lifecycle: Lifecycle
@@ -31,7 +34,7 @@ export interface PodState {
 type SandboxEvent =
   /** The pod worker has begun the planned action of this name. */
   | { readonly kind: 'create-sandbox' | 'remove-sandbox' }
-  | { readonly kind: 'created'; readonly sandbox: Sandbox }
+  | { readonly kind: 'created'; readonly sandbox: PodSandbox }
   | { readonly kind: 'not-created'; readonly message: string; readonly isOfNetwork: boolean }
   | { readonly kind: 'removed' }
   /** The operation in flight, if any, has ended without a result. */
@@ -45,7 +48,7 @@ export type PodStateEvent =
   | { readonly kind: 'released' }
 
 /** `adopted` is the sandbox that an earlier kubelet has left. */
-export function newPodState(adopted?: Sandbox): PodState {
+export function newPodState(adopted?: PodSandbox): PodState {
   const sandbox: SandboxState = adopted ? { kind: 'present', current: adopted } : { kind: 'absent' }
   return { lifecycle: { kind: 'active' }, sandbox }
 }
@@ -54,8 +57,8 @@ export function newPodState(adopted?: Sandbox): PodState {
  * Returns the state after the event. A termination request is ignored unless it ends earlier than the
  * termination in progress. @throws AssertionFailed if the event cannot happen in this state
  */
-export function step(state: PodState, event: PodStateEvent, nowMs: number): PodState {
-  const { termination } = observe(state)
+export function stepPodState(state: PodState, event: PodStateEvent, nowMs: number): PodState {
+  const { termination } = observePodState(state)
   if (event.kind === 'released') return { ...state, lifecycle: { kind: 'finished', termination } }
   if (event.kind !== 'terminate') return { ...state, sandbox: stepSandbox(state.sandbox, event, nowMs) }
   const failure = termination?.failure ?? event.failure
@@ -66,7 +69,10 @@ export function step(state: PodState, event: PodStateEvent, nowMs: number): PodS
 }
 
 /** The state as the plan and the status see it. */
-export function observe({ lifecycle, sandbox }: PodState): Omit<PodObservation, 'containers' | 'work'> {
+export function observePodState({
+  lifecycle,
+  sandbox,
+}: PodState): Omit<PodObservation, 'containers' | 'work'> {
   const termination = lifecycle.kind === 'active' ? undefined : lifecycle.termination
   const operation = sandbox.kind === 'creating' || sandbox.kind === 'removing' ? sandbox.kind : undefined
   return 'current' in sandbox

@@ -24,12 +24,12 @@ import {
   reportedRecord,
 } from './pod-model.ts'
 import { isPodDone } from './pod-plan.ts'
-import type { Pod } from './pod.ts'
-import { type ResizePending, resizeOf } from './resize.ts'
+import type { KubeletPod } from './pod.ts'
+import { type ResizePending, containerResizeOf } from './resize.ts'
 import { isSidecar } from '../../lib/api/core/pod-resources.ts'
 
 export interface PodStatusInput {
-  readonly pod: Pod
+  readonly pod: KubeletPod
   readonly observed: PodObservation
   /** The wall clock, for timestamps. */
   readonly nowMs: number
@@ -51,7 +51,7 @@ export interface PodStatusInput {
   readonly isFinished: boolean
 }
 
-export type Phase = 'Pending' | 'Running' | 'Succeeded' | 'Failed'
+export type PodPhase = 'Pending' | 'Running' | 'Succeeded' | 'Failed'
 
 /** The conditions that the kubelet owns. It preserves all others, such as readiness gates. */
 export const ownConditions = [
@@ -141,7 +141,7 @@ function podIpsOf(
 }
 
 /** The next phase, which never precedes the previous one. */
-export function phaseOf(input: PodStatusInput): Phase {
+export function phaseOf(input: PodStatusInput): PodPhase {
   const phase = observedPhase(input)
   const stored = input.pod.status?.phase
   // If the API already has a terminal phase, keep that one. This kubelet may have started from a checkpoint
@@ -149,7 +149,7 @@ export function phaseOf(input: PodStatusInput): Phase {
   return isTerminal(phase) && (stored === 'Succeeded' || stored === 'Failed') ? stored : phase
 }
 
-function observedPhase(input: PodStatusInput): Phase {
+function observedPhase(input: PodStatusInput): PodPhase {
   const { pod, observed, previous } = input
   if (previous?.phase === 'Succeeded' || previous?.phase === 'Failed') return previous.phase
   const isAnythingAlive = observed.containers.some(isAlive)
@@ -166,7 +166,7 @@ function observedPhase(input: PodStatusInput): Phase {
 }
 
 /** Running once every main container has been started. */
-function currentPhase({ pod, observed, previous }: PodStatusInput): Phase {
+function currentPhase({ pod, observed, previous }: PodStatusInput): PodPhase {
   if (previous?.phase === 'Running') return 'Running'
   const haveAllStarted = mainContainersOf(pod).every(
     (container) => reportedRecord(observed, container.name) !== undefined,
@@ -181,7 +181,7 @@ function haveAllSucceeded({ pod, observed }: PodStatusInput): boolean {
   })
 }
 
-type WithPhase = PodStatusInput & { readonly phase: Phase }
+type WithPhase = PodStatusInput & { readonly phase: PodPhase }
 
 function conditionsOf(input: WithPhase): readonly PodCondition[] {
   const { observed, previous, nowMs } = input
@@ -221,7 +221,7 @@ function restartOf({ pod, observed, previous }: WithPhase): readonly PodConditio
 function resizeOfPod({ pod, observed, resizePending, podResizeError }: WithPhase): readonly PodCondition[] {
   const inFlight = [...initContainersOf(pod), ...mainContainersOf(pod)].filter((container) => {
     const record = reportedRecord(observed, container.name)
-    return record?.state === 'running' && resizeOf(pod, container, record) !== 'none'
+    return record?.state === 'running' && containerResizeOf(pod, container, record) !== 'none'
   })
   const failure = inFlight.map(({ name }) => observed.work.get(name)?.failure?.waiting).find(Boolean)
   const message = podResizeError ?? failure?.message
@@ -247,7 +247,7 @@ function evictionOf({ observed }: WithPhase): readonly PodCondition[] {
   return [{ type: 'DisruptionTarget', status: 'True', reason: 'TerminationByKubelet', message }]
 }
 
-function isTerminal(phase: Phase): boolean {
+function isTerminal(phase: PodPhase): boolean {
   return phase === 'Succeeded' || phase === 'Failed'
 }
 

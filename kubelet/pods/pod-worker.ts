@@ -33,9 +33,9 @@ import {
 import { ClaimError } from '../devices/claimed-devices.ts'
 import { withDeviceHealth } from '../devices/device-health.ts'
 import { withLostRecords } from '../state/lost-records.ts'
-import { type Sandbox, SandboxNetworkError } from '../network/pod-network.ts'
+import { type PodSandbox, SandboxNetworkError } from '../network/pod-network.ts'
 import { PolicyGate } from '../network/policy-gate.ts'
-import { newBackoffs, referenceTo, resizeEvents } from './pod-events.ts'
+import { newBackoffs, podReferenceTo, resizeEvents } from './pod-events.ts'
 import {
   allContainersOf,
   isAlive,
@@ -46,9 +46,9 @@ import {
   type Termination,
 } from './pod-model.ts'
 import { isPodDone, graceSecondsOf, type PodAction, type PodPlan, planPod } from './pod-plan.ts'
-import { newPodState, observe, type PodState, type PodStateEvent, step } from './pod-state.ts'
+import { newPodState, observePodState, type PodState, type PodStateEvent, stepPodState } from './pod-state.ts'
 import { podStatusOf } from './pod-status.ts'
-import type { Pod } from './pod.ts'
+import type { KubeletPod } from './pod.ts'
 import { type ResizePending, withPodResources } from './resize.ts'
 import { runtimeHandlerOf } from './runtime-handler.ts'
 import type { ContainerRecord } from '../runtime/oci-runtime.ts'
@@ -68,9 +68,9 @@ const startActions: ReadonlySet<PodAction['kind']> = new Set([
 
 export interface PodWorkerOptions {
   readonly context: WorkerContext
-  readonly pod: Pod
+  readonly pod: KubeletPod
   /** The existing sandbox of an adopted pod. */
-  readonly sandbox: Sandbox | undefined
+  readonly sandbox: PodSandbox | undefined
   /** Called once, when the pod has fully terminated. */
   readonly onFinished: () => void
 }
@@ -88,7 +88,7 @@ export class PodWorker {
   #superseded: ReadonlySet<string> = new Set()
   /** The pod-level resources that the cgroups have. */
   #podResources: ResourceRequirements | undefined
-  #pod: Pod
+  #pod: KubeletPod
   #state: PodState
   #status: PodStatus | undefined
   #resizePending: ResizePending | undefined
@@ -136,7 +136,7 @@ export class PodWorker {
         // Record no event for a terminating pod, because its ConfigMaps and Secrets are often deleted
         // together with it.
         if (!this.#hasTermination)
-          context.events.eventFor(referenceTo(this.#pod), 'Warning', 'FailedMount', message)
+          context.events.eventFor(podReferenceTo(this.#pod), 'Warning', 'FailedMount', message)
       },
     })
     this.#handle = {
@@ -152,7 +152,7 @@ export class PodWorker {
     }
   }
 
-  get pod(): Pod {
+  get pod(): KubeletPod {
     return this.#pod
   }
 
@@ -160,8 +160,8 @@ export class PodWorker {
     return [...this.#workers.values()].flatMap((worker) => worker.probeCounts)
   }
 
-  get sandbox(): Sandbox | undefined {
-    return observe(this.#state).sandbox
+  get sandbox(): PodSandbox | undefined {
+    return observePodState(this.#state).sandbox
   }
 
   /** All containers have exited and the sandbox has been removed. */
@@ -188,7 +188,7 @@ export class PodWorker {
   }
 
   /** Sets a new version of the pod. Its resources are the allocated ones, which may lag behind a resize. */
-  update(pod: Pod, resizePending?: ResizePending): void {
+  update(pod: KubeletPod, resizePending?: ResizePending): void {
     this.#resizePending = resizePending
     const { labels, annotations } = this.#pod.metadata
     const isSame = deepEqual([labels, annotations], [pod.metadata.labels, pod.metadata.annotations])
@@ -243,11 +243,11 @@ export class PodWorker {
   }
 
   get #hasTermination(): boolean {
-    return observe(this.#state).termination !== undefined
+    return observePodState(this.#state).termination !== undefined
   }
 
   #step(event: PodStateEvent): void {
-    this.#state = step(this.#state, event, this.#context.platform.clock.monotonicMs())
+    this.#state = stepPodState(this.#state, event, this.#context.platform.clock.monotonicMs())
   }
 
   async #pass(): Promise<void> {
@@ -299,7 +299,7 @@ export class PodWorker {
   }
 
   #observe(containers: readonly ContainerRecord[]): PodObservation {
-    return { ...observe(this.#state), containers, work: this.#workers }
+    return { ...observePodState(this.#state), containers, work: this.#workers }
   }
 
   /** The time until `activeDeadlineSeconds` ends the pod. Infinity if it never will. */
@@ -318,7 +318,7 @@ export class PodWorker {
   #watchDeadline(containers: readonly ContainerRecord[]): void {
     if (this.#untilDeadlineMs(containers) > 0) return
     const message = 'Pod was active on the node longer than the specified deadline'
-    this.#context.events.eventFor(referenceTo(this.#pod), 'Normal', 'DeadlineExceeded', message)
+    this.#context.events.eventFor(podReferenceTo(this.#pod), 'Normal', 'DeadlineExceeded', message)
     this.terminate({
       graceSeconds: graceSecondsOf(this.#pod),
       failure: { reason: 'DeadlineExceeded', message },
@@ -351,7 +351,7 @@ export class PodWorker {
       this.#podResources = wanted
     } catch (error) {
       this.#podResizeError = messageOf(error)
-      events.eventFor(referenceTo(pod), 'Warning', 'ResizeError', this.#podResizeError)
+      events.eventFor(podReferenceTo(pod), 'Warning', 'ResizeError', this.#podResizeError)
     }
   }
 
@@ -420,7 +420,7 @@ export class PodWorker {
       if (wantsClusterDns && !config.clusterDns?.length && !this.#context.isSimulated) {
         const message =
           "the kubelet has no --cluster-dns, so the pod uses the node's DNS servers and cannot resolve Services"
-        events.eventFor(referenceTo(this.#pod), 'Warning', 'MissingClusterDNS', message)
+        events.eventFor(podReferenceTo(this.#pod), 'Warning', 'MissingClusterDNS', message)
       }
       return { kind: 'created', sandbox }
     } catch (error) {
@@ -431,7 +431,7 @@ export class PodWorker {
           ? ['FailedPrepareDynamicResources', 'Failed to prepare dynamic resources']
           : ['FailedCreatePodSandBox', 'Failed to create pod sandbox']
       if (!this.#tasks.isClosed)
-        events.eventFor(referenceTo(this.#pod), 'Warning', reason, `${summary}: ${message}`)
+        events.eventFor(podReferenceTo(this.#pod), 'Warning', reason, `${summary}: ${message}`)
       // Tear the sandbox down, because a setup that failed half-way may have reserved an IP address.
       if (hasVolumes) removeSandboxLater(this.#context, id)
       return { kind: 'not-created', message, isOfNetwork: error instanceof SandboxNetworkError }
@@ -449,7 +449,7 @@ export class PodWorker {
     const message = `user group "${runAsGroup}" is specified without user; set the pod's runAsUser`
     if (!features.isLenient) throw new Error(message)
     events.eventFor(
-      referenceTo(this.#pod),
+      podReferenceTo(this.#pod),
       'Warning',
       'NotPortable',
       `containerd would refuse this pod: ${message}`,
@@ -519,9 +519,9 @@ export class PodWorker {
       : base
     const status = withDeviceHealth(this.#context, this.#pod, sized)
     for (const { container, type, message } of newBackoffs(this.#pod, this.#status, status))
-      this.#context.events.eventFor(referenceTo(this.#pod, container), type, 'BackOff', message)
+      this.#context.events.eventFor(podReferenceTo(this.#pod, container), type, 'BackOff', message)
     for (const event of resizeEvents(this.#context.features.minor, this.#pod, this.#status, status))
-      this.#context.events.eventFor(referenceTo(this.#pod), ...event)
+      this.#context.events.eventFor(podReferenceTo(this.#pod), ...event)
     if (status.phase === 'Running' && known?.phase !== 'Running')
       metrics.podStartSeconds.observe((platform.clock.monotonicMs() - this.#firstSeenAtMs) / 1000)
     metrics.countTerminations(this.#status, status)
@@ -533,7 +533,7 @@ export class PodWorker {
     const { platform, config } = this.#context
     const nowMs = platform.clock.monotonicMs()
     const delays = [refreshInMs, Math.max(1, this.#untilDeadlineMs(containers))]
-    for (const { failure } of [observe(this.#state).sandboxWork, ...this.#workers.values()]) {
+    for (const { failure } of [observePodState(this.#state).sandboxWork, ...this.#workers.values()]) {
       if (failure === undefined) continue
       const shownUntilMs = failure.atMs + pullErrorShownMs
       delays.push((nowMs < shownUntilMs ? shownUntilMs : retryAtMs(failure.backoff, failure.atMs)) - nowMs)

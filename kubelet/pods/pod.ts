@@ -4,7 +4,7 @@
 import type * as persisted from '../../lib/api/persisted.ts'
 import type { ObjectMeta, PodStatus } from '../../lib/api/types.ts'
 
-export interface Pod extends Omit<persisted.Pod, 'metadata' | 'status'> {
+export interface KubeletPod extends Omit<persisted.Pod, 'metadata' | 'status'> {
   readonly metadata: ObjectMeta & Pick<persisted.NamespacedMeta, 'name' | 'namespace' | 'uid'>
   readonly status?: PodStatus | undefined
 }

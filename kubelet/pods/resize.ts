@@ -18,8 +18,8 @@ import {
 } from '../../lib/api/meta/quantity.ts'
 import type { PersistedContainer } from '../../lib/api/persisted.ts'
 import type { Container, PodStatus } from '../../lib/api/types.ts'
-import { type AdmissionInput, type Rejection, checkResources } from './admission.ts'
-import type { Pod } from './pod.ts'
+import { type AdmissionInput, type AdmissionRejection, checkResources } from './admission.ts'
+import type { KubeletPod } from './pod.ts'
 import type { ContainerOwner } from '../runtime/oci-runtime.ts'
 
 export interface ResizePending {
@@ -29,7 +29,7 @@ export interface ResizePending {
 
 export interface ResizeVerdict {
   /** The pod with its allocated resources. */
-  readonly pod: Pod
+  readonly pod: KubeletPod
   readonly pending: ResizePending | undefined
   /** Whether the allocation changed. */
   readonly isResized: boolean
@@ -37,14 +37,14 @@ export interface ResizeVerdict {
 
 /** `allocated` is the same pod with its previously allocated resources. */
 export function admitResize(
-  wanted: Pod,
-  allocated: Pod,
+  wanted: KubeletPod,
+  allocated: KubeletPod,
   nodeOf: () => Omit<AdmissionInput, 'pod'>,
 ): ResizeVerdict {
   const kept = withResourcesOf(wanted, allocated)
   if (deepEqual(kept.spec, wanted.spec)) return { pod: wanted, pending: undefined, isResized: false }
   const node = nodeOf()
-  const refused = (reason: ResizePending['reason'], { message }: Rejection) => ({
+  const refused = (reason: ResizePending['reason'], { message }: AdmissionRejection) => ({
     pod: kept,
     pending: { reason, message },
     isResized: false,
@@ -56,7 +56,7 @@ export function admitResize(
   return { pod: wanted, pending: undefined, isResized: true }
 }
 
-function withResourcesOf(pod: Pod, from: Pod): Pod {
+function withResourcesOf(pod: KubeletPod, from: KubeletPod): KubeletPod {
   const { spec } = pod
 
   const keep = (own: readonly PersistedContainer[], others: readonly Container[] = []) =>
@@ -81,8 +81,8 @@ function withResourcesOf(pod: Pod, from: Pod): Pod {
 const resizable = ['cpu', 'memory'] as const
 
 /** Whether a running container needs no resize, an in-place resize, or a restart. */
-export function resizeOf(
-  pod: Pod,
+export function containerResizeOf(
+  pod: KubeletPod,
   container: Container,
   { resources: has, podLimits }: Pick<ContainerOwner, 'resources' | 'podLimits'>,
 ): 'none' | 'in-place' | 'restart' {
@@ -116,7 +116,11 @@ function isSameAmount(a: string | number | undefined, b: string | number | undef
 }
 
 /** Adds the pod-level resources that are in effect, and the pod's total requests. */
-export function withPodResources(status: PodStatus, pod: Pod, resources: PodStatus['resources']): PodStatus {
+export function withPodResources(
+  status: PodStatus,
+  pod: KubeletPod,
+  resources: PodStatus['resources'],
+): PodStatus {
   const requests = [...podRequests(pod)].map(([name, amount]) => [name, formatQuantity(amount)] as const)
   return {
     ...status,

@@ -5,7 +5,7 @@ import { TestApi } from '../../lib/client/testing/test-api.ts'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { createFakeNodeHost } from '../runtime/fake/fake-node-host.ts'
 import { runtimeHandlerOf } from './runtime-handler.ts'
-import { podOf } from '../testing/pod-fixtures.ts'
+import { podWithSpec } from '../testing/pod-fixtures.ts'
 
 t.test('a RuntimeClass selects its handler, and an unknown one is an error', async (t) => {
   const world = new SimWorld(1n)
@@ -18,7 +18,7 @@ t.test('a RuntimeClass selects its handler, and an unknown one is an error', asy
     api.set(runtimeClasses, { apiVersion: 'node.k8s.io/v1', kind: 'RuntimeClass', metadata, handler })
   }
   const of = (spec: Partial<PodSpec>) =>
-    runtimeHandlerOf({ client, host }, podOf(spec), new AbortController().signal)
+    runtimeHandlerOf({ client, host }, podWithSpec(spec), new AbortController().signal)
   t.equal(await of({}), '')
   t.equal(await of({ runtimeClassName: 'usual' }), '')
   await t.rejects(of({ runtimeClassName: 'gvisor' }), /no runtime for "gvisor" is configured on this node/)

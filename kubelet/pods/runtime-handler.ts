@@ -2,7 +2,7 @@
  * Resolves a pod's runtime handler, and checks that the node supports the isolation that the pod requires.
  */
 import { runtimeClasses } from '../../lib/api/node/runtime-class.ts'
-import type { Pod } from './pod.ts'
+import type { KubeletPod } from './pod.ts'
 import { hasFeature } from '../runtime/oci-runtime.ts'
 import type { WorkerContext } from './worker-context.ts'
 
@@ -12,7 +12,7 @@ import type { WorkerContext } from './worker-context.ts'
  */
 export async function runtimeHandlerOf(
   { client, host }: Pick<WorkerContext, 'client' | 'host'>,
-  { spec }: Pick<Pod, 'spec'>,
+  { spec }: Pick<KubeletPod, 'spec'>,
   signal: AbortSignal,
 ): Promise<string> {
   if (spec.hostUsers === false && !hasFeature(await host.runtime.info(), 'userNamespaces'))

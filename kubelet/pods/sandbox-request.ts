@@ -3,12 +3,12 @@ import { podGroupPath } from './control-groups.ts'
 import type { KubeletConfig } from '../kubelet-config.ts'
 import type { SandboxRequest } from '../network/pod-network.ts'
 import { allContainersOf } from './pod-model.ts'
-import type { Pod } from './pod.ts'
+import type { KubeletPod } from './pod.ts'
 import { hostnameOf, utsHostnameOf } from '../volumes/pod-files.ts'
 
 /** @throws Error if the pod's FQDN is too long for a hostname */
 export function sandboxRequestOf(
-  pod: Pod,
+  pod: KubeletPod,
   { nodeName, clusterDomain = 'cluster.local' }: KubeletConfig,
   chosen: Pick<SandboxRequest, 'id' | 'runtimeHandler'>,
 ): SandboxRequest {
@@ -37,14 +37,14 @@ const networkSysctls = {
   'net.ipv4.ping_group_range': '0 2147483647',
 } as const
 
-export function sysctlsOf({ spec }: Pod): Readonly<Record<string, string>> {
+export function sysctlsOf({ spec }: KubeletPod): Readonly<Record<string, string>> {
   return {
     ...(spec.hostNetwork === true ? {} : networkSysctls),
     ...Object.fromEntries((spec.securityContext.sysctls ?? []).map(({ name, value }) => [name, value])),
   }
 }
 
-function hostPortsOf(pod: Pod): SandboxRequest['hostPorts'] {
+function hostPortsOf(pod: KubeletPod): SandboxRequest['hostPorts'] {
   if (pod.spec.hostNetwork === true) return []
   return pod.spec.containers.flatMap((container) =>
     (container.ports ?? [])

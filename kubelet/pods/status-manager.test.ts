@@ -7,9 +7,9 @@ import type { PodStatus } from '../../lib/api/types.ts'
 import { TestApi } from '../../lib/client/testing/test-api.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
-import type { Pod } from './pod.ts'
+import type { KubeletPod } from './pod.ts'
 import { StatusManager, withStatus } from './status-manager.ts'
-import { podOf } from '../testing/pod-fixtures.ts'
+import { podWithSpec } from '../testing/pod-fixtures.ts'
 
 async function setUp(pendingDelayMs = 0) {
   const world = new SimWorld(1n)
@@ -22,7 +22,7 @@ async function setUp(pendingDelayMs = 0) {
     pendingDelayMs,
   })
   const client = api.client.resource(pods, 'default')
-  const pod = api.set(pods, podOf())
+  const pod = api.set(pods, podWithSpec())
   return { world, clock: platform.clock, api, manager, client, pod }
 }
 
@@ -109,7 +109,10 @@ t.test('deletion completes only after the pod has terminated', async (t) => {
 t.test('a new pod of the same name is left alone', async (t) => {
   const { world, api, manager, client, pod } = await setUp()
   await client.delete('web', { gracePeriodSeconds: 0 })
-  const sameName: Pod = { ...podOf(), metadata: { name: 'web', namespace: 'default', uid: 'another' } }
+  const sameName: KubeletPod = {
+    ...podWithSpec(),
+    metadata: { name: 'web', namespace: 'default', uid: 'another' },
+  }
   api.set(pods, sameName)
   manager.set(pod, { phase: 'Failed' }, true)
   await world.run(2000)
@@ -120,7 +123,7 @@ t.test('a new pod of the same name is left alone', async (t) => {
 
 t.test("the kubelet's conditions are replaced, and others are preserved", async (t) => {
   const pod = {
-    ...podOf(),
+    ...podWithSpec(),
     status: {
       conditions: [
         { type: 'Ready', status: 'False' },
@@ -152,13 +155,13 @@ t.test('pendingDelayMs delays only a Pending status', async (t) => {
 
 t.test('a finished pod keeps an address that a restarted kubelet no longer knows', async (t) => {
   const addresses = { podIP: '10.244.0.2', podIPs: [{ ip: '10.244.0.2' }] }
-  const pod = { ...podOf(), status: { phase: 'Succeeded', ...addresses } }
+  const pod = { ...podWithSpec(), status: { phase: 'Succeeded', ...addresses } }
   t.match(withStatus(pod, { phase: 'Succeeded' }).status, addresses)
 })
 
 t.test('a status that waits behind a slow write is replaced by a newer one', async (t) => {
   const { world, clock, api, manager, pod } = await setUp()
-  const other = api.set(pods, podOf({}, 'other'))
+  const other = api.set(pods, podWithSpec({}, 'other'))
   const sent: string[] = []
   const resource = api.client.resource.bind(api)
   api.client.resource = (kind, namespace) => ({
@@ -179,18 +182,18 @@ t.test('a status that waits behind a slow write is replaced by a newer one', asy
 
 t.test('a failed pod keeps a reason that a restarted kubelet no longer knows', async (t) => {
   const status = { phase: 'Failed', reason: 'Evicted', message: 'The node was low on memory.' }
-  t.match(withStatus({ ...podOf(), status }, { phase: 'Failed' }).status, status)
+  t.match(withStatus({ ...podWithSpec(), status }, { phase: 'Failed' }).status, status)
 })
 
 t.test('a pod that another component has failed stays failed', async (t) => {
   for (const phase of ['Running', 'Succeeded'])
-    t.equal(withStatus({ ...podOf(), status: { phase: 'Failed' } }, { phase }).status?.phase, 'Failed')
+    t.equal(withStatus({ ...podWithSpec(), status: { phase: 'Failed' } }, { phase }).status?.phase, 'Failed')
 })
 
 t.test('a finished pod keeps its last address when a restarted kubelet knows an earlier one', async (t) => {
   const status = { phase: 'Failed', podIP: '10.0.0.2', podIPs: [{ ip: '10.0.0.2' }] }
   const earlier = { phase: 'Failed', podIP: '10.0.0.1', podIPs: [{ ip: '10.0.0.1' }] }
-  t.match(withStatus({ ...podOf(), status }, earlier).status, status)
+  t.match(withStatus({ ...podWithSpec(), status }, earlier).status, status)
 })
 
 t.test('a change that overtakes the response to a write is corrected', async (t) => {
@@ -222,7 +225,7 @@ t.test('a container that runs again against its restartPolicy keeps its final st
     restartCount: 0,
     state: { terminated: { exitCode: 0 } },
   }
-  const pod = { ...podOf({ restartPolicy: 'Never' }), status: { initContainerStatuses: [done] } }
+  const pod = { ...podWithSpec({ restartPolicy: 'Never' }), status: { initContainerStatuses: [done] } }
   const next = withStatus(pod, {
     podIP: '10.0.0.9',
     initContainerStatuses: [{ ...done, state: { running: {} } }],
@@ -242,7 +245,7 @@ t.test('a pod stays unready when a container runs again that is shown as termina
     containerStatuses: [{ ...container, ready: false, state: { terminated: { exitCode: 1 } } }],
   }
   const next = withStatus(
-    { ...podOf({ restartPolicy: 'Never' }), status },
+    { ...podWithSpec({ restartPolicy: 'Never' }), status },
     {
       conditions: readiness('True'),
       containerStatuses: [{ ...container, ready: true, state: { running: {} } }],

@@ -12,7 +12,7 @@ import { findCondition } from '../../lib/api/meta/conditions.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import { ApiError, failedValidation, isConflict, isNotFound } from '../../lib/api/meta/status.ts'
 import type { PodCondition, PodStatus } from '../../lib/api/types.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { type Clock, sleep, type Timer } from '../../lib/platform/clock.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
@@ -21,11 +21,11 @@ import type { Log } from '../../lib/platform/log.ts'
 import { Semaphore } from '../../lib/platform/async/semaphore.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { ownConditions } from './pod-status.ts'
-import type { Pod } from './pod.ts'
+import type { KubeletPod } from './pod.ts'
 
 interface Entry {
   /** The newest known version, from the informer or from a write's response. */
-  pod: Pod
+  pod: KubeletPod
   status: PodStatus
   isFinished: boolean
   written: PodStatus | undefined
@@ -39,7 +39,7 @@ const refusedRetryMs = 30_000
 const conflictsMax = 5
 
 export class StatusManager {
-  readonly #client: ApiClient
+  readonly #client: ComponentClient
   readonly #clock: Clock
   readonly #log: Log
   readonly #pendingDelayMs: number
@@ -48,7 +48,7 @@ export class StatusManager {
   readonly #entries = new Map<string, Entry>()
 
   constructor(options: {
-    readonly client: ApiClient
+    readonly client: ComponentClient
     readonly clock: Clock
     readonly log: Log
     readonly pendingDelayMs?: number | undefined
@@ -63,7 +63,7 @@ export class StatusManager {
   }
 
   /** Queues a status. With `isFinished`, a pod that is marked for deletion is then deleted. */
-  set(pod: Pod, status: PodStatus, isFinished: boolean): void {
+  set(pod: KubeletPod, status: PodStatus, isFinished: boolean): void {
     const uid = pod.metadata.uid
     const entry = this.#entries.get(uid)
     if (entry === undefined) {
@@ -218,7 +218,7 @@ function needsWork(entry: Entry): boolean {
 }
 
 /** Whether the status says that the pod is unscheduled, as after a delayed write of the scheduler. */
-function seemsUnscheduled({ status }: Pod): boolean {
+function seemsUnscheduled({ status }: KubeletPod): boolean {
   return Boolean(status?.nominatedNodeName) || (status?.conditions ?? []).some(isUnscheduled)
 }
 
@@ -226,12 +226,12 @@ function isUnscheduled({ type, status }: PodCondition): boolean {
   return type === 'PodScheduled' && status !== 'True'
 }
 
-function versionOf(pod: Pod): number {
+function versionOf(pod: KubeletPod): number {
   return Number(pod.metadata.resourceVersion ?? 0)
 }
 
 /** Merges the status into the pod, preserving other writers' conditions. Each condition type appears once. */
-export function withStatus(pod: Pod, status: PodStatus): Pod {
+export function withStatus(pod: KubeletPod, status: PodStatus): KubeletPod {
   const isFinished = status.phase === 'Succeeded' || status.phase === 'Failed'
   // The pod garbage collector can fail a pod whose node is out of reach. A final phase never changes.
   if (isPodTerminal(pod) && !isFinished) return pod
@@ -278,7 +278,7 @@ export function withStatus(pod: Pod, status: PodStatus): Pod {
  * new sandbox, and so does any container whose records were lost. But the apiserver rejects a status in which
  * a container runs again against its restartPolicy.
  */
-function withFinalStatuses(pod: Pod, status: PodStatus): PodStatus {
+function withFinalStatuses(pod: KubeletPod, status: PodStatus): PodStatus {
   let result = status
   for (const list of containerStatusLists) {
     if (!status[list]?.some((one) => finalStatusUndoneBy(one, list, pod))) continue

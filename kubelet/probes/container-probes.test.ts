@@ -4,7 +4,7 @@ import type { Container } from '../../lib/api/types.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { createFakeNodeHost } from '../runtime/fake/fake-node-host.ts'
-import { containerOf } from '../testing/pod-fixtures.ts'
+import { testContainer } from '../testing/pod-fixtures.ts'
 import type { WorkerContext } from '../pods/worker-context.ts'
 import { ContainerProbes } from './container-probes.ts'
 import { resolvePort } from './probe-target.ts'
@@ -27,7 +27,7 @@ function probed(more: Partial<Container>, wasReady = false) {
   const context = { platform, host, features: defaultFeatures } as unknown as WorkerContext // unsafe: probes use nothing else of it
   const probes = new ContainerProbes({
     context,
-    container: containerOf('c', more),
+    container: testContainer('c', more),
     containerId: 'c',
     podIP: '10.244.0.2',
     startedAtMs: platform.clock.wallMs(),
@@ -107,7 +107,7 @@ t.test('an adopted container stays ready until its probe fails', async (t) => {
 })
 
 t.test("ports are numbers or names of the container's ports", async (t) => {
-  const container = containerOf('c', { ports: [{ name: 'http', containerPort: 8080 }] })
+  const container = testContainer('c', { ports: [{ name: 'http', containerPort: 8080 }] })
   t.equal(resolvePort('http', container), 8080)
   t.equal(resolvePort('81', container), 81)
   t.throws(() => resolvePort('https', container), /couldn't find port "https"/)

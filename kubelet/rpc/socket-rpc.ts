@@ -8,8 +8,8 @@ import {
 } from '../../lib/platform/grpc.ts'
 import type { Listener, Network } from '../../lib/platform/network.ts'
 import {
-  decodeMessage,
-  encodeMessage,
+  decodeSparseMessage,
+  encodeSparseMessage,
   type MessageOf,
   type MessageTable,
 } from '../../lib/platform/encoding/protobuf/sparse.ts'
@@ -66,11 +66,11 @@ export class RpcClient {
     }: { readonly timeoutMs?: number; readonly signal?: AbortSignal } = {},
   ): Promise<MessageOf<Response>> {
     try {
-      const response = await this.#channel.unary(method.path, encodeMessage(method.request, request), {
+      const response = await this.#channel.unary(method.path, encodeSparseMessage(method.request, request), {
         timeoutMs,
         signal,
       })
-      return decodeMessage(method.response, response)
+      return decodeSparseMessage(method.response, response)
     } catch (error) {
       throw error instanceof GrpcError ? new RpcError(method.name, error) : error
     }
@@ -86,7 +86,7 @@ export class RpcClient {
       stream.onEnd = resolve
       stream.onMessage = (bytes) => {
         try {
-          onMessage(decodeMessage(method.response, bytes))
+          onMessage(decodeSparseMessage(method.response, bytes))
         } catch (error) {
           stream.cancel()
           resolve({ code: grpcCodes.internal, message: String(error) })

@@ -10,8 +10,8 @@
  * Source: OCI runtime-spec "Runtime and Lifecycle"; CRI's container states.
  */
 import type { EnvVariable } from '../containers/environment.ts'
-import type { Pod } from '../pods/pod.ts'
-import type { Pressure } from '../stats/pressure.ts'
+import type { KubeletPod } from '../pods/pod.ts'
+import type { PressureStalls } from '../stats/pressure.ts'
 import type { WantedStreams } from '../streaming/command-streams.ts'
 import type { OpenLog } from './log-files.ts'
 
@@ -251,7 +251,7 @@ export interface ContainerStats {
   readonly majorPageFaults?: number | undefined
   readonly cfs?: Readonly<Record<'periods' | 'throttledPeriods' | 'throttledNanoseconds', number>>
   readonly blockDevices?: readonly BlockDeviceStats[]
-  readonly pressure?: Pressure | undefined
+  readonly pressure?: PressureStalls | undefined
   /** The interfaces of the pod's network namespace. */
   readonly interfaces?: readonly InterfaceStats[]
 }
@@ -293,7 +293,7 @@ export function hasFeature(runtime: RuntimeInfo, feature: RuntimeFeature): boole
 interface ContainerRuntime {
   info(): Promise<RuntimeInfo>
   /** Receives the current pod before each sync. The fake runtime reads its script from the annotations. */
-  observePod?(pod: Pod): void
+  observePod?(pod: KubeletPod): void
   /**
    * Prepares the container without starting it. Returns warnings about settings that the node cannot honor.
    * @throws RuntimeError, after cleaning up

@@ -8,7 +8,7 @@ import { isPodReady } from '../../lib/api/core/pod-conditions.ts'
 import { claimBoundTo, volumeBoundTo } from '../../lib/api/core/volume-binding.ts'
 import type { Named } from '../../lib/api/persisted.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../lib/api/types.ts'
-import { containerOf } from '../testing/pod-fixtures.ts'
+import { testContainer } from '../testing/pod-fixtures.ts'
 import { type RealNode, script } from '../testing/real-node.ts'
 import { dongles, TestDevicePlugin } from '../testing/test-device-plugin.ts'
 
@@ -20,7 +20,7 @@ function starting(node: RealNode): void {
   void t.test("the web image serves its pod's name at the pod IP", async (t) => {
     // Without the probe a pod is ready once its process runs, which may be before the server listens.
     const readinessProbe = { httpGet: { port: 8080 }, periodSeconds: 1 }
-    await node.create('web', { containers: [containerOf('web', { readinessProbe })] })
+    await node.create('web', { containers: [testContainer('web', { readinessProbe })] })
     const pod = await node.untilPod('web', 'to be ready', isPodReady)
     const body = await node.shell(`busybox wget -Y off -qO- http://${pod.status?.podIP}:8080/`)
     t.equal(body, 'web version 1 on pod web')
@@ -31,7 +31,7 @@ function starting(node: RealNode): void {
   })
 
   void t.test('a missing executable fails the pod with StartError', async (t) => {
-    await node.create('typo', { containers: [containerOf('c', { command: ['/no-such-program'] })] })
+    await node.create('typo', { containers: [testContainer('c', { command: ['/no-such-program'] })] })
     const message = /no-such-program.*no such file/
     t.match(await node.endOf('typo'), { exitCode: 128, reason: 'StartError', message })
   })
@@ -62,7 +62,7 @@ function starting(node: RealNode): void {
       const resources = { limits: { cpu: '1', memory: '64Mi' } }
       const commands = script('test -c /dev/kmsg && echo $(ls /dev | wc -l)')
       await node.create('strong', {
-        containers: [containerOf('c', { ...commands, resources, securityContext: { privileged: true } })],
+        containers: [testContainer('c', { ...commands, resources, securityContext: { privileged: true } })],
       })
       t.match(await node.endOf('strong'), { exitCode: 0 })
       const count = Number((await node.logOf('strong')).split(' ').at(-1))
@@ -80,7 +80,7 @@ function ending(node: RealNode): void {
     )
     await node.create('late', {
       volumes: [{ name: 'v', hostPath: { path } }],
-      containers: [containerOf('c', { ...wait, volumeMounts: [{ name: 'v', mountPath: '/late' }] })],
+      containers: [testContainer('c', { ...wait, volumeMounts: [{ name: 'v', mountPath: '/late' }] })],
     })
     await node.untilPod('late', 'to run', isPodReady)
     await node.stop()
@@ -99,7 +99,7 @@ function ending(node: RealNode): void {
     const { clock } = node.platform
     for (const [name, trap] of Object.entries({ polite: 'exit 0', deaf: '' })) {
       await node.create(name, {
-        containers: [containerOf('c', script(`trap "${trap}" TERM; echo trapped; sleep 1000 & wait`))],
+        containers: [testContainer('c', script(`trap "${trap}" TERM; echo trapped; sleep 1000 & wait`))],
       })
       await node.untilPod(name, 'to run', isPodReady)
       await node.until('the trap', async () => (await node.logOf(name)).includes('trapped'))
@@ -134,7 +134,7 @@ function configuration(node: RealNode): void {
         { name: 'shared', emptyDir: {} },
       ],
       containers: [
-        containerOf('c', {
+        testContainer('c', {
           ...script(commands),
           env: [{ name: 'COLOUR', valueFrom: { configMapKeyRef: { name: 'settings', key: 'colour' } } }],
           volumeMounts: [
@@ -160,7 +160,7 @@ function configuration(node: RealNode): void {
         { name: 'settings', configMap: { name: 'settings' } },
         { name: 'app', emptyDir: {} },
       ],
-      containers: [containerOf('c', { ...script('cat /app/conf/colour'), volumeMounts })],
+      containers: [testContainer('c', { ...script('cat /app/conf/colour'), volumeMounts })],
     })
     t.match(await node.endOf('slash'), { exitCode: 0 })
   })
@@ -174,9 +174,9 @@ function sharing(node: RealNode): void {
       const poll = 'until wget -qO- http://localhost:8080/; do sleep 0.1; done; cat /shared/who; sleep 1000'
       await node.create('two', {
         shareProcessNamespace: true,
-        initContainers: [containerOf('i', { ...script('echo first > /shared/who'), volumeMounts })],
+        initContainers: [testContainer('i', { ...script('echo first > /shared/who'), volumeMounts })],
         volumes: [{ name: 'shared', emptyDir: { medium: 'Memory' } }],
-        containers: [containerOf('c', { ...script(poll), volumeMounts }), containerOf('web')],
+        containers: [testContainer('c', { ...script(poll), volumeMounts }), testContainer('web')],
       })
       await node.untilPod('two', 'to be ready', isPodReady)
       const find = async () =>
@@ -233,7 +233,7 @@ function devices(node: RealNode): void {
         { name: 'huge', emptyDir: { medium: 'HugePages' } },
       ],
       containers: [
-        containerOf('c', {
+        testContainer('c', {
           ...script(
             'exec 2>&1; echo $DONGLES; cat /dev/dongle; tee /dev/dongle; stat -c "%F %T" /dev/raw; grep " /huge " /proc/mounts',
           ),

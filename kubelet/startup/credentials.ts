@@ -5,17 +5,21 @@
  */
 import { certificateSigningRequests } from '../../lib/api/certificates/certificate-signing-request.ts'
 import { ApiError } from '../../lib/api/meta/status.ts'
-import type { ApiClient, PooledApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient, PooledApiClient } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import { type HttpClient, NetworkError } from '../../lib/platform/network.ts'
-import { createSigningRequest, expiryMs, notBeforeMs } from '../../lib/platform/node/certificates.ts'
+import {
+  createSigningRequest,
+  certificateNotAfterMs,
+  notBeforeMs,
+} from '../../lib/platform/node/certificates.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import {
   type ApiAccess,
   type ApiAccessFlags,
-  clientOf,
+  clientFromSettings,
   readApiAccess,
 } from '../../lib/component/api-access.ts'
 
@@ -42,11 +46,11 @@ export async function bootstrapKubeconfig(
   if (files.exists(flags.kubeconfig)) {
     const { certificate } = withStoredCertificate(platform, flags, await readApiAccess(platform.files, flags))
       .context.tls
-    if (certificate === undefined || expiryMs(certificate) > clock.wallMs()) return
+    if (certificate === undefined || certificateNotAfterMs(certificate) > clock.wallMs()) return
   }
   const access = await readApiAccess(platform.files, { ...flags, kubeconfig: bootstrapPath })
   for (;;) {
-    const client = clientOf(platform, access, userAgent)
+    const client = clientFromSettings(platform, access, userAgent)
     try {
       await requestCertificate(platform, flags, client)
       break
@@ -89,7 +93,7 @@ export function openRotatingClient(
     upgrade: (request) => current.upgrade(request),
     close: () => current.close(),
   }
-  const client = clientOf(platform, initial, userAgent, { http })
+  const client = clientFromSettings(platform, initial, userAgent, { http })
   const prefix = 'kubelet_certificate_manager_client'
   const ttl = metrics.gauge({ name: `${prefix}_ttl_seconds`, help: 'Time until the certificate expires.' })
   const errors = metrics.counter({ name: `${prefix}_expiration_renew_errors`, help: 'Failed renewals.' })
@@ -99,7 +103,7 @@ export function openRotatingClient(
   tasks.run('rotate the client certificate', async (signal) => {
     while (tls.certificate !== undefined) {
       const fromMs = notBeforeMs(tls.certificate)
-      const untilMs = expiryMs(tls.certificate)
+      const untilMs = certificateNotAfterMs(tls.certificate)
       ttl.set((untilMs - clock.wallMs()) / 1000)
       try {
         if (clock.wallMs() >= fromMs + (untilMs - fromMs) * renewalFraction) {
@@ -133,7 +137,7 @@ function withStoredCertificate({ files }: Platform, flags: CredentialFlags, acce
   const { tls } = access.context
   if (tls.certificate === undefined || !files.exists(pemPath(flags))) return access
   const pem = files.readText(pemPath(flags))
-  if (expiryMs(pem) <= expiryMs(tls.certificate)) return access
+  if (certificateNotAfterMs(pem) <= certificateNotAfterMs(tls.certificate)) return access
   return { ...access, context: { ...access.context, tls: { ...tls, certificate: pem, privateKey: pem } } }
 }
 
@@ -143,7 +147,7 @@ function withStoredCertificate({ files }: Platform, flags: CredentialFlags, acce
 async function requestCertificate(
   { clock, files, log }: Platform,
   flags: CredentialFlags,
-  client: ApiClient,
+  client: ComponentClient,
   signal?: AbortSignal,
 ): Promise<{ readonly certificate: string; readonly privateKey: string }> {
   const { request, privateKey } = await createSigningRequest(

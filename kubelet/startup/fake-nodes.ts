@@ -13,7 +13,7 @@ import type { HttpClient, TlsIdentity } from '../../lib/platform/network.ts'
 import type { Component, Platform } from '../../lib/platform/platform.ts'
 import { Semaphore } from '../../lib/platform/async/semaphore.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
-import { type ApiAccess, clientOf, readApiAccess } from '../../lib/component/api-access.ts'
+import { type ApiAccess, clientFromSettings, readApiAccess } from '../../lib/component/api-access.ts'
 import type { KubeletFlags } from './flags.ts'
 
 /** Hundreds of simultaneous starts in one process would all time out. */
@@ -59,7 +59,10 @@ export async function startFakeNodes(
     // The client can probe the apiserver rarely, because the Lease renewal every 10 s already shows whether
     // the apiserver is alive.
     const tuning = { http, inFlightMax: 1, sharedInFlight, probeAfterMs: 15_000, isEager: false }
-    return { client: clientOf(platformOf(platform, index), access, 'skedia-kubelet', tuning), serverTls }
+    return {
+      client: clientFromSettings(platformOf(platform, index), access, 'skedia-kubelet', tuning),
+      serverTls,
+    }
   }
   const tasks = new TaskGroup((error) => platform.fatal(error))
   const { client } = await connect(0)

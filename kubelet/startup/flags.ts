@@ -18,7 +18,7 @@ import {
 } from '../../lib/component/component-flags.ts'
 import type { Address } from '../../lib/platform/network.ts'
 import { addDnsFlags, type DnsFlags } from '../../addons/dns/startup/flags.ts'
-import { addFeatureFlags, type FeatureFlags, featuresOf } from '../../lib/component/feature-flags.ts'
+import { addFeatureFlags, type FeatureFlags, featuresOfFlags } from '../../lib/component/feature-flags.ts'
 import type { Files } from '../../lib/platform/files.ts'
 import type { ComponentPlatform } from '../../lib/component/entry-point.ts'
 
@@ -173,7 +173,7 @@ export async function resolveKubeletFlags(
     .map(([flag]) => flag)
   if (missing.length > 0)
     throw usageError('skedia kubelet: required option not specified', missing.join(', '))
-  const { gates } = featuresOf(flags)
+  const { gates } = featuresOfFlags(flags)
   if ((flags.cpuCfsQuotaPeriod ?? 100) !== 100 && !gates.CustomCPUCFSQuotaPeriod)
     throw usageError('cannot set the CPU quota period', 'the feature gate CustomCPUCFSQuotaPeriod is off')
   if (flags.maxContainerRestartPeriod !== undefined && !gates.KubeletCrashLoopBackOffMax)

@@ -1,16 +1,16 @@
 import t from 'tap'
 import type { ContainerStatus } from '../../lib/api/types.ts'
 import { withLostRecords } from './lost-records.ts'
-import { endedOf, nowMs, podOf, recordOf } from '../testing/pod-fixtures.ts'
+import { endedOf, fixtureNowMs, podWithSpec, testContainerRecord } from '../testing/pod-fixtures.ts'
 
-const pod = podOf()
+const pod = podWithSpec()
 const terminated = { exitCode: 0, finishedAt: '2026-01-01T00:00:00Z', containerID: 'skedia://c-0' }
 
 function recover(records: Parameters<typeof withLostRecords>[0], status: Partial<ContainerStatus>) {
   const containerStatuses = [
     { name: 'c', image: 'web', imageID: '', ready: false, restartCount: 0, ...status },
   ]
-  return withLostRecords(records, { pod, statuses: [{ containerStatuses }], wallMs: nowMs })
+  return withLostRecords(records, { pod, statuses: [{ containerStatuses }], wallMs: fixtureNowMs })
 }
 
 t.test('a container that was reported as running, and has no record, has exited', async (t) => {
@@ -29,7 +29,7 @@ t.test('a reported exit code replaces one that the node has lost', async (t) => 
 })
 
 t.test('an outdated status changes nothing', async (t) => {
-  const records = [endedOf('c', 1, { attempt: 4 }), recordOf('c', { attempt: 5 })]
+  const records = [endedOf('c', 1, { attempt: 4 }), testContainerRecord('c', { attempt: 5 })]
   t.same(recover(records, { containerID: 'skedia://c-0', state: { terminated } }), records)
   t.same(recover([], { state: { waiting: { reason: 'ContainerCreating' } } }), [])
 })

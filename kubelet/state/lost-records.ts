@@ -13,11 +13,11 @@ import type {
 } from '../../lib/api/types.ts'
 import { parseTime } from '../../lib/platform/clock.ts'
 import { latestRecord } from '../pods/pod-model.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import type { ContainerKind, ContainerRecord } from '../runtime/oci-runtime.ts'
 
 interface Reported {
-  readonly pod: Pod
+  readonly pod: KubeletPod
   /** The newest first. */
   readonly statuses: readonly (PodStatus | undefined)[]
   readonly wallMs: number

@@ -6,14 +6,14 @@ import { setCondition } from '../../lib/api/meta/conditions.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
 import type { ContainerState, PodCondition, PodStatus } from '../../lib/api/types.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import { type OpenLog, openLogFiles } from '../runtime/log-files.ts'
 import type { LogReader } from '../streaming/logs.ts'
 import type { WorkerContext } from '../pods/worker-context.ts'
 import { localPodOf } from './local-pod.ts'
 
 /** One entry of the file. */
-export interface HostProcess {
+export interface HostProcessEntry {
   /** `a1` */
   readonly name: string
   /** `kube-apiserver`; the pod is called `<component>-<name>`. */
@@ -42,7 +42,10 @@ export class HostProcesses implements LogReader {
   readonly #path: string
   #text = '[]'
   /** By the pod's name. */
-  #shown = new Map<string, { readonly entry: HostProcess; readonly pod: Pod; readonly status: PodStatus }>()
+  #shown = new Map<
+    string,
+    { readonly entry: HostProcessEntry; readonly pod: KubeletPod; readonly status: PodStatus }
+  >()
 
   constructor(context: WorkerContext, path: string) {
     this.#context = context
@@ -53,11 +56,11 @@ export class HostProcesses implements LogReader {
    * Reads the file, reports status changes, and returns a pod for each process.
    * @throws FilesError, SyntaxError
    */
-  async sync(): Promise<readonly Pod[]> {
+  async sync(): Promise<readonly KubeletPod[]> {
     const { platform, config, report } = this.#context
     const text = platform.files.exists(this.#path) ? platform.files.readText(this.#path) : '[]'
     if (text !== this.#text) {
-      const own = trusted<HostProcess[]>(JSON.parse(text)).filter(
+      const own = trusted<HostProcessEntry[]>(JSON.parse(text)).filter(
         ({ nodeName }) => nodeName === config.nodeName,
       )
       this.#shown = new Map(
@@ -73,7 +76,7 @@ export class HostProcesses implements LogReader {
   }
 
   /** Finds the process behind a mirror pod. Its `logFile` is the id for `openLog`. */
-  find(pod: { readonly namespace: string; readonly name: string }): HostProcess | undefined {
+  find(pod: { readonly namespace: string; readonly name: string }): HostProcessEntry | undefined {
     return pod.namespace === namespace ? this.#shown.get(pod.name)?.entry : undefined
   }
 
@@ -92,7 +95,7 @@ export class HostProcesses implements LogReader {
     return `${time} stdout F ${line}`
   }
 
-  #podOf(entry: HostProcess): Pod {
+  #podOf(entry: HostProcessEntry): KubeletPod {
     const { name, component, tier, image, command, nodeName, annotations = {} } = entry
     // Prometheus copies pod labels to the target. `instance` would default to the address, which is shared.
     const labels = { component, tier, instance: name }
@@ -109,7 +112,7 @@ export class HostProcesses implements LogReader {
     )
   }
 
-  #statusOf(entry: HostProcess): PodStatus {
+  #statusOf(entry: HostProcessEntry): PodStatus {
     const { component, image, restarts, isReady, state, address } = entry
     const { config, platform } = this.#context
     const now = formatTime(platform.clock.wallMs())
@@ -142,6 +145,6 @@ export class HostProcesses implements LogReader {
   }
 }
 
-function podNameOf({ component, name }: HostProcess): string {
+function podNameOf({ component, name }: HostProcessEntry): string {
   return `${component}-${name}`
 }

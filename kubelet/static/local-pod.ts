@@ -9,7 +9,7 @@ import type * as api from '../../lib/api/types.ts'
 import type { Node } from '../../lib/api/persisted.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
 import { toHex } from '../../lib/platform/encoding/hex.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 
 const fileAnnotation = 'skedia.dev/config.file'
 
@@ -22,9 +22,9 @@ export interface PodOrigin {
 /** Binds the pod to this node. The uid is a hash of its content, so any change yields a new pod. */
 export function localPodOf(
   crypto: Pick<Crypto, 'digest'>,
-  { metadata, spec }: { readonly metadata: Omit<Pod['metadata'], 'uid'>; readonly spec: api.PodSpec },
+  { metadata, spec }: { readonly metadata: Omit<KubeletPod['metadata'], 'uid'>; readonly spec: api.PodSpec },
   { nodeName, path }: PodOrigin,
-): Pod {
+): KubeletPod {
   const { name, namespace, labels = {} } = metadata
   const uid = toHex(crypto.digest(JSON.stringify([nodeName, path, metadata, spec]))).slice(0, 32)
   const annotations = {
@@ -55,7 +55,7 @@ export function isStaticPod(pod: api.Pod): boolean {
 }
 
 /** Builds the mirror pod, which is owned by the Node. */
-export function mirrorOf(pod: Pod, node: Node): api.Pod {
+export function mirrorOf(pod: KubeletPod, node: Node): api.Pod {
   const { uid, annotations, ...metadata } = pod.metadata
   const owner = { apiVersion: 'v1', kind: 'Node', name: node.metadata.name, uid: node.metadata.uid }
   return {

@@ -1,25 +1,25 @@
 /** Parses a static pod manifest, applying the API's defaults and validation. Pure. */
 import { pods } from '../../lib/api/core/pod.ts'
 import type { Features } from '../../lib/api/features.ts'
-import { judge } from '../../lib/api/leniency.ts'
+import { refusingErrors } from '../../lib/api/leniency.ts'
 import { asKind } from '../../lib/api/meta/as-kind.ts'
 import { decode, yamlMediaType } from '../../lib/api/meta/codec.ts'
 import { invalidValue, required } from '../../lib/api/meta/field-error.ts'
 import { nameProblems } from '../../lib/api/meta/names.ts'
 import { invalid } from '../../lib/api/meta/status.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import { localPodOf, type PodOrigin } from './local-pod.ts'
 
 /**
  * Accepts YAML or JSON, and appends the node's name to the pod's. @throws ApiError naming the invalid field
  */
-export function parseManifest(
+export function parseStaticPod(
   crypto: Pick<Crypto, 'digest'>,
   text: string,
   origin: PodOrigin,
   features: Features,
-): { readonly pod: Pod; readonly warnings: readonly string[] } {
+): { readonly pod: KubeletPod; readonly warnings: readonly string[] } {
   const { object, ...decoded } = decode(new TextEncoder().encode(text), yamlMediaType, pods, 'Warn')
   const warnings = [...decoded.warnings]
   const { metadata, spec } = pods.setDefaults(asKind('Pod', object))
@@ -32,7 +32,7 @@ export function parseManifest(
     ...nameProblems('label', namespace).map((problem) =>
       invalidValue('metadata.namespace', namespace, problem),
     ),
-    ...judge(features, { kind: pods, warnings }, (release) => pods.validate(pod, release)),
+    ...refusingErrors(features, { kind: pods, warnings }, (release) => pods.validate(pod, release)),
   ]
   if (errors.length > 0) throw invalid(pods, name, errors)
   return { pod, warnings }

@@ -6,9 +6,9 @@ import { pods } from '../../lib/api/core/pod.ts'
 import { isMirrorPod, isPodTerminal, mirrorAnnotation } from '../../lib/api/core/pod-conditions.ts'
 import type { Node } from '../../lib/api/persisted.ts'
 import type { PodStatus } from '../../lib/api/types.ts'
-import { type ApiClient, keyOf, type SharedInformer } from '../../lib/client/index.ts'
+import { type ComponentClient, keyOf, type SharedInformer } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import type { StatusManager } from '../pods/status-manager.ts'
 import type { KubeletPlatform } from '../platform.ts'
 import { mirrorOf } from './local-pod.ts'
@@ -18,9 +18,9 @@ const retryMs = 10_000
 
 interface MirrorPodsOptions {
   readonly platform: Pick<KubeletPlatform, 'clock' | 'log'>
-  readonly client: ApiClient
+  readonly client: ComponentClient
   /** The pods that are bound to this node. */
-  readonly informer: SharedInformer<Pod>
+  readonly informer: SharedInformer<KubeletPod>
   readonly status: StatusManager
 }
 
@@ -30,28 +30,28 @@ export class MirrorPods {
   readonly #statuses = new Map<string, PodStatus>()
   /** Keyed by the local pod's uid after a failed create, or by the mirror's after a failed delete. */
   readonly #retryAtMs = new Map<string, number>()
-  #local: ReadonlyMap<string, Pod> = new Map()
+  #local: ReadonlyMap<string, KubeletPod> = new Map()
 
   constructor(options: MirrorPodsOptions) {
     this.#options = options
   }
 
   /** Replaces the set of local pods. */
-  set(local: readonly Pod[]): void {
+  set(local: readonly KubeletPod[]): void {
     const next = new Map(local.map((pod) => [pod.metadata.uid, pod]))
     for (const uid of this.#local.keys()) if (!next.has(uid)) this.#statuses.delete(uid)
     this.#local = next
   }
 
   /** Records a local pod's status. */
-  report({ metadata }: Pod, status: PodStatus): void {
+  report({ metadata }: KubeletPod, status: PodStatus): void {
     this.#statuses.set(metadata.uid, status)
     const mirror = this.#options.informer.orEmpty.get(metadata.namespace, metadata.name)
     if (mirror !== undefined) this.onMirror(mirror)
   }
 
   /** A mirror has appeared or changed. */
-  onMirror(mirror: Pod): void {
+  onMirror(mirror: KubeletPod): void {
     const status = this.#statuses.get(mirroredUid(mirror))
     if (status !== undefined) this.#options.status.set(mirror, status, false)
   }
@@ -80,7 +80,7 @@ export class MirrorPods {
     }
   }
 
-  async #write(pod: Pod, signal: AbortSignal, write: () => Promise<unknown>): Promise<void> {
+  async #write(pod: KubeletPod, signal: AbortSignal, write: () => Promise<unknown>): Promise<void> {
     const { clock, log } = this.#options.platform
     const uid = pod.metadata.uid
     if (this.#retryAtMs.has(uid)) return
@@ -97,6 +97,6 @@ export class MirrorPods {
   }
 }
 
-function mirroredUid(mirror: Pod): string {
+function mirroredUid(mirror: KubeletPod): string {
   return mirror.metadata.annotations?.[mirrorAnnotation] ?? ''
 }

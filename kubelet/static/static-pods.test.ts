@@ -3,9 +3,9 @@ import { pods } from '../../lib/api/core/pod.ts'
 import { defaultFeatures } from '../../lib/api/features.ts'
 import { createNodeCrypto } from '../../lib/platform/node/crypto.ts'
 import { SimulatedNode } from '../testing/simulated-node.ts'
-import type { HostProcess } from './host-processes.ts'
+import type { HostProcessEntry } from './host-processes.ts'
 import { isStaticPod } from './local-pod.ts'
-import { parseManifest } from './manifest.ts'
+import { parseStaticPod } from './manifest.ts'
 
 const config = { podManifestPath: '/manifests', hostProcessesFile: '/processes.json' }
 const path = '/manifests/web.yaml'
@@ -85,7 +85,7 @@ t.test('restarting without a manifest path terminates the static pods', async (t
 
 t.test('manifests are validated like API objects', async (t) => {
   const parse = (text: string) => () =>
-    parseManifest(createNodeCrypto(), text, { nodeName: 'n1', path }, defaultFeatures)
+    parseStaticPod(createNodeCrypto(), text, { nodeName: 'n1', path }, defaultFeatures)
   t.throws(parse(manifest('Not_A_Name')), /spec.containers\[0\].name/)
   t.throws(parse(manifest('a').replace('name: web', 'name: ../web')), /metadata.name/)
   t.throws(parse(manifest('a').replace('metadata: {name: web}', '')), /metadata.name/)
@@ -94,7 +94,7 @@ t.test('manifests are validated like API objects', async (t) => {
 
 t.test('host processes are mirrored with their state, and never started as containers', async (t) => {
   const node = new SimulatedNode()
-  const entry: HostProcess = {
+  const entry: HostProcessEntry = {
     name: 'm1',
     component: 'store',
     tier: 'control-plane',

@@ -8,7 +8,7 @@
 import { keyOf } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import type { PodManager } from '../pods/pod-manager.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import type { WorkerContext } from '../pods/worker-context.ts'
 import { manifestPathOf } from './local-pod.ts'
 
@@ -18,7 +18,7 @@ interface Manifest {
   /** The file's content when it was last parsed. */
   readonly text?: string
   /** The last valid pod. */
-  readonly pod?: Pod | undefined
+  readonly pod?: KubeletPod | undefined
   /** The last problem that was logged. */
   readonly problem?: string
 }
@@ -30,7 +30,7 @@ export class StaticPods {
   /** By path. */
   #manifests = new Map<string, Manifest>()
   /** The pods passed to the manager, by namespace and name. An entry remains until its pod is cleaned up. */
-  readonly #active = new Map<string, { readonly pod: Pod; readonly isEnding: boolean }>()
+  readonly #active = new Map<string, { readonly pod: KubeletPod; readonly isEnding: boolean }>()
 
   /** `path` is a directory or a file. The manager must already have adopted existing pods. */
   constructor(context: WorkerContext, manager: PodManager, path: string) {
@@ -49,7 +49,7 @@ export class StaticPods {
    * Reconciles the static pods with the manifests, and returns the current ones.
    * @throws FilesError
    */
-  async sync(): Promise<readonly Pod[]> {
+  async sync(): Promise<readonly KubeletPod[]> {
     const wanted = await this.#read()
     for (const [key, { pod, isEnding }] of this.#active) {
       if (!isEnding && wanted.get(key)?.metadata.uid === pod.metadata.uid) continue
@@ -66,9 +66,9 @@ export class StaticPods {
   }
 
   /** Returns the pods by namespace and name. Of duplicates, the alphabetically first file wins. */
-  async #read(): Promise<ReadonlyMap<string, Pod>> {
+  async #read(): Promise<ReadonlyMap<string, KubeletPod>> {
     const manifests = new Map<string, Manifest>()
-    const wanted = new Map<string, Pod>()
+    const wanted = new Map<string, KubeletPod>()
     for (const path of this.#paths()) {
       let manifest = await this.#readFile(path)
       const { pod } = manifest
@@ -103,7 +103,7 @@ export class StaticPods {
       if (text === manifest.text) return manifest
       manifest = { ...manifest, text }
       // Most nodes have no manifest, and need neither the YAML parser nor the API's schema.
-      const { parseManifest } = await import('./manifest.ts')
+      const { parseStaticPod: parseManifest } = await import('./manifest.ts')
       const { pod, warnings } = parseManifest(
         crypto,
         text,

@@ -3,22 +3,22 @@
  * runtime does not report is omitted. Pure.
  * Source: kubelet `metrics/collectors`; cAdvisor `metrics/prometheus.go`.
  */
-import type { Labels } from '../../lib/platform/metrics.ts'
+import type { MetricLabels } from '../../lib/platform/metrics.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { podGroupPath } from '../pods/control-groups.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import type { FilesystemStats } from '../volumes/volume-host.ts'
 import { pressureResources } from './pressure.ts'
 import {
   type ContainerUsage,
   type NodeUsage,
   type PodUsage,
-  totalOf,
+  totalUsageOf,
   type Usage,
   type VolumeUsage,
 } from './summary.ts'
 
-type Row<T> = readonly [labels: Labels, source: T]
+type Row<T> = readonly [labels: MetricLabels, source: T]
 type Column<T> = readonly [name: string, help: string, read: (source: T) => number | undefined]
 
 /** One metric family. It is a counter if its name ends in `_total`, and otherwise a gauge. */
@@ -95,7 +95,7 @@ export function resourceMetrics(node: NodeUsage, pods: readonly PodUsage[]): str
   )
   const totals = pods
     .map(({ pod, containers: own }): Row<Usage> | undefined => {
-      const total = totalOf(own)
+      const total = totalUsageOf(own)
       return total ? [podLabels(pod), total] : undefined
     })
     .filter(isDefined)
@@ -121,7 +121,7 @@ export function cadvisorMetrics(node: NodeUsage, pods: readonly PodUsage[]): str
     [{ container: '', id: '/' }, node.usage] as const,
     ...pods
       .map(({ pod, containers: own }): Row<Usage> | undefined => {
-        const total = totalOf(own)
+        const total = totalUsageOf(own)
         return total ? [{ container: '', id: `/${podGroupPath(pod)}`, ...podLabels(pod) }, total] : undefined
       })
       .filter(isDefined),
@@ -191,6 +191,6 @@ function usagesOf(containers: readonly Row<ContainerUsage>[]): readonly Row<Usag
   return containers.map(([labels, { usage }]) => [labels, usage])
 }
 
-export function podLabels({ metadata }: Pod): Labels {
+export function podLabels({ metadata }: KubeletPod): MetricLabels {
   return { namespace: metadata.namespace, pod: metadata.name }
 }

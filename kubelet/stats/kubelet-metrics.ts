@@ -4,7 +4,7 @@
  */
 import type { PodStatus } from '../../lib/api/types.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
-import type { Counter, Histogram, Metrics } from '../../lib/platform/metrics.ts'
+import type { MetricCounter, Histogram, Metrics } from '../../lib/platform/metrics.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { KubeletPlatform } from '../platform.ts'
 
@@ -19,11 +19,11 @@ const containerTypes = [
 export class KubeletMetrics {
   readonly registry: Metrics
   readonly podStartSeconds: Histogram
-  readonly evictions: Counter
+  readonly evictions: MetricCounter
   readonly #clock: Clock
-  readonly #terminations: Counter
-  readonly #runtimeOperations: Counter
-  readonly #runtimeErrors: Counter
+  readonly #terminations: MetricCounter
+  readonly #runtimeOperations: MetricCounter
+  readonly #runtimeErrors: MetricCounter
   readonly #runtimeSeconds: Histogram
   readonly #syncSeconds: Histogram
   readonly #cgroupSeconds: Histogram
@@ -31,7 +31,7 @@ export class KubeletMetrics {
 
   constructor({ clock, metrics }: Pick<KubeletPlatform, 'clock' | 'metrics'>) {
     const registry = metrics.another()
-    const counter = (name: string, help: string, labels = ['operation_type']): Counter =>
+    const counter = (name: string, help: string, labels = ['operation_type']): MetricCounter =>
       registry.counter({ name, help, labels })
     const histogram = (name: string, help: string, labels = ['operation_type']): Histogram =>
       registry.histogram({ name, help, labels, buckets })

@@ -4,7 +4,7 @@
  */
 import { trusted } from '../../lib/api/meta/json.ts'
 import { type Files, FilesError } from '../../lib/platform/files.ts'
-import type { HostProcess } from '../static/host-processes.ts'
+import type { HostProcessEntry } from '../static/host-processes.ts'
 import type { Usage } from './summary.ts'
 
 export type OwnUsage = Pick<Usage, 'cpuNanoseconds' | 'memoryBytes' | 'workingSetBytes' | 'rssBytes'>
@@ -54,7 +54,7 @@ export class LocalMachine {
 
   #hostPids(): readonly string[] {
     const { nodeName, hostProcessesFile: path } = this.#node
-    return trusted<readonly HostProcess[]>(JSON.parse((path && this.#read(path)) || '[]'))
+    return trusted<readonly HostProcessEntry[]>(JSON.parse((path && this.#read(path)) || '[]'))
       .filter((one) => one.nodeName === nodeName && one.pid)
       .map((one) => `${one.pid}`)
   }

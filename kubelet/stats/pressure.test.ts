@@ -1,8 +1,8 @@
 import t from 'tap'
 import { cgroupStats } from '../runtime/oci/cgroup-stats.ts'
-import { podOf } from '../testing/pod-fixtures.ts'
+import { podWithSpec } from '../testing/pod-fixtures.ts'
 import { cadvisorMetrics } from './exposition.ts'
-import { summaryOf } from './summary.ts'
+import { statsSummaryOf } from './summary.ts'
 
 t.test('the pressure of a cgroup appears in the summary and the metrics', async (t) => {
   const files = new Map([
@@ -15,7 +15,9 @@ t.test('the pressure of a cgroup appears in the summary and the metrics', async 
   const stats = cgroupStats(2, (_, name) => files.get(name))
   if (stats === undefined) throw new Error('no stats')
   const usage = { ...stats, atMs: 0, cpuNanoCores: undefined }
-  const pods = [{ pod: podOf({}), containers: [{ name: 'c', image: '', id: '', startedAtMs: 0, usage }] }]
+  const pods = [
+    { pod: podWithSpec({}), containers: [{ name: 'c', image: '', id: '', startedAtMs: 0, usage }] },
+  ]
   const node = {
     name: 'n1',
     startedAtMs: 0,
@@ -24,7 +26,7 @@ t.test('the pressure of a cgroup appears in the summary and the metrics', async 
     disk: { availableBytes: 0, capacityBytes: 0 },
   }
   const psi = { some: { avg10: 1.5, avg60: 0.25, avg300: 0, total: 2_500_000 }, full: { total: 7 } }
-  t.match(summaryOf(node, pods), { node: { io: { psi } }, pods: [{ containers: [{ io: { psi } }] }] })
+  t.match(statsSummaryOf(node, pods), { node: { io: { psi } }, pods: [{ containers: [{ io: { psi } }] }] })
   t.match(cadvisorMetrics(node, pods), /^container_pressure_io_waiting_seconds_total.* 2\.5$/m)
   t.notMatch(cadvisorMetrics(node, pods), 'pressure_cpu')
 })

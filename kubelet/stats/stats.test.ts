@@ -1,8 +1,8 @@
 import t from 'tap'
-import { podOf } from '../testing/pod-fixtures.ts'
+import { podWithSpec } from '../testing/pod-fixtures.ts'
 import { cadvisorMetrics, resourceMetrics } from './exposition.ts'
 import { CpuRates } from './stats.ts'
-import { type PodUsage, summaryOf, type Usage } from './summary.ts'
+import { type PodUsage, statsSummaryOf, type Usage } from './summary.ts'
 
 const atMs = Date.UTC(2026, 0, 1)
 const usage: Usage = {
@@ -16,7 +16,7 @@ const usage: Usage = {
 const container = { image: 'web:1', startedAtMs: atMs, usage }
 const pods: readonly PodUsage[] = [
   {
-    pod: { ...podOf({ containers: [] }), metadata: { name: 'web', namespace: 'default', uid: 'u' } },
+    pod: { ...podWithSpec({ containers: [] }), metadata: { name: 'web', namespace: 'default', uid: 'u' } },
     containers: [
       { ...container, name: 'a', id: 'ida' },
       { ...container, name: 'b', id: 'idb' },
@@ -43,7 +43,7 @@ void t.test('a rate covers the time since the previous sample, but never less th
 })
 
 void t.test('the summary reports each container and the pod total', async (t) => {
-  t.match(summaryOf(node, pods), {
+  t.match(statsSummaryOf(node, pods), {
     node: { nodeName: 'n1', memory: { availableBytes: 7000, workingSetBytes: 2000 }, fs: { usedBytes: 20 } },
     pods: [
       {

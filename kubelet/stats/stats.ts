@@ -1,20 +1,20 @@
 /** Samples resource usage every ten seconds, so that rates are available, and serves stats and metrics. */
-import { claimNameOf } from '../../lib/api/core/volume-claims.ts'
+import { volumeClaimNameOf } from '../../lib/api/core/volume-claims.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { formatTime, pollingClock, sleep } from '../../lib/platform/clock.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { PodManager } from '../pods/pod-manager.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import type { WorkerContext } from '../pods/worker-context.ts'
 import { cadvisorMetrics, family, podLabels, resourceMetrics, volumeMetrics } from './exposition.ts'
 import { LocalMachine, type OwnUsage } from './local-machine.ts'
-import type { Pressure } from './pressure.ts'
+import type { PressureStalls } from './pressure.ts'
 import {
   type ContainerUsage,
   type NodeUsage,
   type PodUsage,
-  summaryOf,
+  statsSummaryOf,
   type Usage,
   type VolumeUsage,
 } from './summary.ts'
@@ -86,7 +86,7 @@ export class Stats {
           ...usage,
           volumes: await this.#volumes(usage.pod),
         }))
-        const body = JSON.stringify(summaryOf(await this.#node(), await Promise.all(pods)))
+        const body = JSON.stringify(statsSummaryOf(await this.#node(), await Promise.all(pods)))
         return { status: 200, headers: { 'content-type': 'application/json' }, body }
       }
       case '/metrics':
@@ -151,13 +151,13 @@ export class Stats {
     )
   }
 
-  async #volumes(pod: Pod): Promise<readonly VolumeUsage[]> {
+  async #volumes(pod: KubeletPod): Promise<readonly VolumeUsage[]> {
     const { host, platform } = this.#context
     const { namespace } = pod.metadata
     const time = formatTime(platform.clock.wallMs())
     const volumes: VolumeUsage[] = []
     for (const volume of pod.spec.volumes ?? []) {
-      const name = claimNameOf(pod, volume)
+      const name = volumeClaimNameOf(pod, volume)
       if (name === undefined) continue
       const stats = await host.volumes.filesystemStats?.(pod.metadata.uid, volume.name)
       if (stats !== undefined)
@@ -212,7 +212,7 @@ export class Stats {
     return pods
   }
 
-  #gated(pressure: Pressure | undefined): Pressure | undefined {
+  #gated(pressure: PressureStalls | undefined): PressureStalls | undefined {
     return this.#context.features.gates.KubeletPSI ? pressure : undefined
   }
 

@@ -1,6 +1,6 @@
 /** Usage samples, and the Summary API built from them. Pure. Source: k8s.io/kubelet, apis/stats/v1alpha1. */
-import { formatTime } from '../../lib/api/meta/time.ts'
-import type { Pod } from '../pods/pod.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import type { ContainerStats } from '../runtime/oci-runtime.ts'
 import type { FilesystemStats } from '../volumes/volume-host.ts'
 
@@ -26,7 +26,7 @@ export interface VolumeUsage extends FilesystemStats {
 }
 
 export interface PodUsage {
-  readonly pod: Pod
+  readonly pod: KubeletPod
   readonly containers: readonly ContainerUsage[]
   readonly volumes?: readonly VolumeUsage[]
 }
@@ -41,7 +41,7 @@ export interface NodeUsage {
 
 function cpuOf({ atMs, cpuNanoseconds, cpuNanoCores, pressure }: Usage): object {
   return {
-    time: formatTime(atMs),
+    time: formatApiTime(atMs),
     ...(cpuNanoCores === undefined ? {} : { usageNanoCores: cpuNanoCores }),
     usageCoreNanoSeconds: cpuNanoseconds,
     ...(pressure?.cpu ? { psi: pressure.cpu } : {}),
@@ -52,7 +52,7 @@ function memoryOf(usage: Usage): object {
   // Go clients dereference these fields without a nil check.
   const { workingSetBytes, rssBytes = 0, pageFaults = 0, majorPageFaults = 0 } = usage
   return {
-    time: formatTime(usage.atMs),
+    time: formatApiTime(usage.atMs),
     usageBytes: usage.memoryBytes,
     workingSetBytes,
     rssBytes,
@@ -63,7 +63,7 @@ function memoryOf(usage: Usage): object {
 }
 
 function ioOf({ atMs, pressure }: Usage): object {
-  return pressure?.io ? { io: { time: formatTime(atMs), psi: pressure.io } } : {}
+  return pressure?.io ? { io: { time: formatApiTime(atMs), psi: pressure.io } } : {}
 }
 
 function networkOf({ atMs, interfaces: links = [] }: Usage): object | undefined {
@@ -75,11 +75,11 @@ function networkOf({ atMs, interfaces: links = [] }: Usage): object | undefined 
     txErrors: transmit.errors,
   }))
   if (interfaces.length === 0) return undefined
-  return { time: formatTime(atMs), ...interfaces.find(({ name }) => name === 'eth0'), interfaces }
+  return { time: formatApiTime(atMs), ...interfaces.find(({ name }) => name === 'eth0'), interfaces }
 }
 
 /** Sums the usage of a pod's containers. */
-export function totalOf(containers: readonly ContainerUsage[]): Usage | undefined {
+export function totalUsageOf(containers: readonly ContainerUsage[]): Usage | undefined {
   const [first, ...more] = containers.map(({ usage }) => usage)
   if (first === undefined) return undefined
   return more.reduce((sum, usage) => {
@@ -99,26 +99,26 @@ export function totalOf(containers: readonly ContainerUsage[]): Usage | undefine
 }
 
 /** `/stats/summary`. */
-export function summaryOf(node: NodeUsage, pods: readonly PodUsage[]): object {
+export function statsSummaryOf(node: NodeUsage, pods: readonly PodUsage[]): object {
   const { usage, disk } = node
   return {
     node: {
       nodeName: node.name,
-      startTime: formatTime(node.startedAtMs),
+      startTime: formatApiTime(node.startedAtMs),
       cpu: cpuOf(usage),
       memory: { ...memoryOf(usage), availableBytes: node.memoryAvailableBytes },
       ...ioOf(usage),
-      fs: { time: formatTime(usage.atMs), ...disk, usedBytes: disk.capacityBytes - disk.availableBytes },
+      fs: { time: formatApiTime(usage.atMs), ...disk, usedBytes: disk.capacityBytes - disk.availableBytes },
     },
     pods: pods.map(({ pod, containers, volumes = [] }) => {
       const { name, namespace, uid } = pod.metadata
-      const total = totalOf(containers)
+      const total = totalUsageOf(containers)
       return {
         podRef: { name, namespace, uid },
         startTime: pod.status?.startTime ?? pod.metadata.creationTimestamp,
         containers: containers.map((container) => ({
           name: container.name,
-          startTime: formatTime(container.startedAtMs),
+          startTime: formatApiTime(container.startedAtMs),
           cpu: cpuOf(container.usage),
           memory: memoryOf(container.usage),
           ...ioOf(container.usage),

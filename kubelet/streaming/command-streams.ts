@@ -15,7 +15,7 @@ export type CommandInput =
 export interface CommandStreams {
   send(name: OutputName, bytes: Uint8Array): Promise<void>
   /** Sends the final status. Call it once, after all output. */
-  finish(ending: CommandResult): Promise<void>
+  finish(ending: StreamedExit): Promise<void>
   /** Returns undefined when the client disconnects. Only one read may be pending. */
   read(): Promise<CommandInput | undefined>
   /** Ends the connection. Idempotent. */
@@ -30,7 +30,7 @@ export interface WantedStreams {
   readonly tty: boolean
 }
 
-export type CommandResult =
+export type StreamedExit =
   | { readonly kind: 'exited'; readonly code: number }
   | { readonly kind: 'failed'; readonly message: string }
 
@@ -52,12 +52,12 @@ export function wantedStreams(query: URLSearchParams): WantedStreams {
 }
 
 /** Encodes the result as a Status, for v4 and later. A non-zero exit is a failure that includes the code. */
-export function resultAsStatus(ending: CommandResult): Uint8Array {
+export function resultAsStatus(ending: StreamedExit): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(statusOf(ending)))
 }
 
 /** Encodes the result for v1 to v3: a message on failure, and nothing on success. */
-export function resultAsText(ending: CommandResult): Uint8Array {
+export function resultAsText(ending: StreamedExit): Uint8Array {
   if (ending.kind === 'failed') return new TextEncoder().encode(ending.message)
   if (ending.code === 0) return new Uint8Array()
   return new TextEncoder().encode(exitText(ending.code))
@@ -67,7 +67,7 @@ function exitText(code: number): string {
   return `command terminated with non-zero exit code: exit status ${code}`
 }
 
-function statusOf(ending: CommandResult): unknown {
+function statusOf(ending: StreamedExit): unknown {
   const head = { kind: 'Status', apiVersion: 'v1', metadata: {} }
   if (ending.kind === 'failed')
     return { ...head, status: 'Failure', message: ending.message, reason: 'InternalError', code: 500 }
@@ -82,7 +82,7 @@ function statusOf(ending: CommandResult): unknown {
 }
 
 /** The size in a resize message, `{"Width":80,"Height":24}`. */
-export function resizeOf(payload: Uint8Array): CommandInput {
+export function parseTerminalSize(payload: Uint8Array): CommandInput {
   const text = new TextDecoder().decode(payload)
   const [, width = '80'] = /"Width":(\d+)/.exec(text) ?? []
   const [, height = '24'] = /"Height":(\d+)/.exec(text) ?? []

@@ -1,6 +1,6 @@
 /** Maps a request to the kubelet's server to RBAC permissions. Source: kubelet `server/auth.go`, KEP-2862. */
 import { storagePath } from '../../lib/api/storage/csi-calls.ts'
-import type { AccessAttributes } from '../../lib/client/index.ts'
+import type { ReviewAttributes } from '../../lib/client/index.ts'
 
 const verbs: ReadonlyMap<string, string> = new Map([
   ['GET', 'get'],
@@ -38,7 +38,7 @@ export function permissionsFor(
   nodeName: string,
   method: string,
   pathname: string,
-): readonly AccessAttributes[] {
+): readonly ReviewAttributes[] {
   const [, route = ''] = pathname.split('/')
   const verb = alwaysCreate.has(route) ? 'create' : (verbs.get(method) ?? 'create')
   return (subresources.get(route) ?? ['proxy']).map((subresource) => ({

@@ -6,7 +6,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { joinConnections } from '../../lib/platform/connections/join-connections.ts'
 import type { HttpRequest, HttpUpgrade, Network } from '../../lib/platform/network.ts'
 import type { RemoteRuntime, StreamRequest } from '../runtime/oci-runtime.ts'
-import type { Refusal } from './upgrades.ts'
+import type { UpgradeRefusal } from './upgrades.ts'
 
 const connectTimeoutMs = 10_000
 const upgradeHeaders = /^(connection|upgrade|sec-websocket-.*|x-stream-protocol-version)$/
@@ -15,7 +15,7 @@ export async function relayStream(
   { network, runtime }: { readonly network: Network; readonly runtime: RemoteRuntime },
   { method, headers: all, signal }: HttpRequest,
   stream: StreamRequest,
-): Promise<HttpUpgrade | Refusal> {
+): Promise<HttpUpgrade | UpgradeRefusal> {
   const headers = Object.fromEntries(Object.entries(all).filter(([name]) => upgradeHeaders.test(name)))
   const client = network.httpClient({ connectTimeoutMs })
   try {

@@ -28,7 +28,7 @@ import { PodGone } from './port-forward.ts'
 import { portsOf } from './port-channels.ts'
 import { relayStream } from './relay.ts'
 import { serveAttach, serveExec } from './remote-command.ts'
-import { type Refusal, upgradeCommand, upgradeLog, upgradePortForward } from './upgrades.ts'
+import { type UpgradeRefusal, upgradeCommand, upgradeLog, upgradePortForward } from './upgrades.ts'
 import { textResponse } from '../../lib/platform/connections/http-responses.ts'
 
 export interface ServerOptions {
@@ -154,7 +154,7 @@ class KubeletServer {
   async #upgrade(
     route: string | undefined,
     upgrade: UpgradeRequest,
-  ): Promise<HttpResponse | HttpUpgrade | Refusal | undefined> {
+  ): Promise<HttpResponse | HttpUpgrade | UpgradeRefusal | undefined> {
     switch (route) {
       case 'exec':
         return await this.#exec(upgrade)
@@ -179,7 +179,7 @@ class KubeletServer {
     path,
     query,
     request,
-  }: UpgradeRequest): Promise<HttpResponse | HttpUpgrade | Refusal> {
+  }: UpgradeRequest): Promise<HttpResponse | HttpUpgrade | UpgradeRefusal> {
     const [namespace = '', name = ''] = path
     const worker = this.#manager.find(namespace, name)
     if (worker === undefined) return this.#noContainers({ namespace, name })
@@ -208,7 +208,11 @@ class KubeletServer {
     })
   }
 
-  async #exec({ path, query, request }: UpgradeRequest): Promise<HttpResponse | HttpUpgrade | Refusal> {
+  async #exec({
+    path,
+    query,
+    request,
+  }: UpgradeRequest): Promise<HttpResponse | HttpUpgrade | UpgradeRefusal> {
     const found = await this.#running(path)
     if ('refusal' in found) return found.refusal
     const command = query.getAll('command')
@@ -239,7 +243,11 @@ class KubeletServer {
     return upgrade
   }
 
-  async #attach({ path, query, request }: UpgradeRequest): Promise<HttpResponse | HttpUpgrade | Refusal> {
+  async #attach({
+    path,
+    query,
+    request,
+  }: UpgradeRequest): Promise<HttpResponse | HttpUpgrade | UpgradeRefusal> {
     const found = await this.#running(path)
     if ('refusal' in found) return found.refusal
     const { runtime } = this.#context.host

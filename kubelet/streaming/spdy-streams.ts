@@ -6,13 +6,13 @@
 import type { Clock } from '../../lib/platform/clock.ts'
 import { withDeadline } from '../../lib/platform/clock.ts'
 import {
-  type CommandResult,
+  type StreamedExit,
   type CommandInput,
   type CommandStreams,
   resultAsStatus,
   resultAsText,
   type OutputName,
-  resizeOf,
+  parseTerminalSize,
   type WantedStreams,
 } from './command-streams.ts'
 import type { SpdyEvent, SpdySession } from './spdy-session.ts'
@@ -64,7 +64,7 @@ export class SpdyStreams implements CommandStreams {
     if (id !== undefined) await this.#session.write(id, bytes)
   }
 
-  async finish(ending: CommandResult): Promise<void> {
+  async finish(ending: StreamedExit): Promise<void> {
     for (const name of ['stdout', 'stderr']) {
       const id = this.#ids.get(name)
       if (id !== undefined) await this.#session.end(id)
@@ -81,7 +81,8 @@ export class SpdyStreams implements CommandStreams {
       const isInput = event.streamId === this.#ids.get('stdin')
       if (isInput && event.kind === 'data') return { kind: 'stdin', bytes: event.bytes }
       if (isInput && event.kind === 'ended') return { kind: 'stdin-end' }
-      if (event.kind === 'data' && event.streamId === this.#ids.get('resize')) return resizeOf(event.bytes)
+      if (event.kind === 'data' && event.streamId === this.#ids.get('resize'))
+        return parseTerminalSize(event.bytes)
     }
   }
 

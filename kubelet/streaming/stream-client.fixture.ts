@@ -28,7 +28,7 @@ export function synStream(
 }
 
 /** A WebSocket frame as clients send it. */
-export function masked(opcode: number, payload: Uint8Array): Uint8Array {
+export function maskedFrame(opcode: number, payload: Uint8Array): Uint8Array {
   return formatFrame(opcode, payload, 'client')
 }
 

@@ -8,8 +8,8 @@ import type { ExecSession } from '../runtime/oci-runtime.ts'
 import { wantedStreams } from './command-streams.ts'
 import { serveExec } from './remote-command.ts'
 import { SpdyParser, SpdyWriter } from './spdy.ts'
-import { masked, ScriptedConnection, synStream } from './stream-client.fixture.ts'
-import { type Refusal, upgradeCommand, upgradeLog, upgradePortForward } from './upgrades.ts'
+import { maskedFrame, ScriptedConnection, synStream } from './stream-client.fixture.ts'
+import { type UpgradeRefusal, upgradeCommand, upgradeLog, upgradePortForward } from './upgrades.ts'
 
 const bytes = (text: string) => new TextEncoder().encode(text)
 const textOf = (chunk: Uint8Array) => new TextDecoder().decode(chunk)
@@ -56,12 +56,16 @@ function session(code: number): ExecSession {
   }
 }
 
-function taken(response: HttpUpgrade | Refusal): HttpUpgrade {
+function taken(response: HttpUpgrade | UpgradeRefusal): HttpUpgrade {
   if ('message' in response) throw new Error(response.message)
   return response
 }
 
-function exec(headers: Readonly<Record<string, string>>, query: string, code = 0): HttpUpgrade | Refusal {
+function exec(
+  headers: Readonly<Record<string, string>>,
+  query: string,
+  code = 0,
+): HttpUpgrade | UpgradeRefusal {
   const { signal } = new AbortController()
   const wanted = wantedStreams(new URLSearchParams(query))
   return upgradeCommand(requestWith(headers), {
@@ -141,21 +145,21 @@ void t.test(
       }
       const upgrade = taken(exec(headers, 'stdin=true&stdout=true&stderr=true'))
       t.equal(upgrade.headers['sec-websocket-protocol'] ?? '', protocol)
-      const connection = new ScriptedConnection([input, masked(8, Uint8Array.of(3, 232))])
+      const connection = new ScriptedConnection([input, maskedFrame(8, Uint8Array.of(3, 232))])
       await upgrade.serve(connection)
       return connection.sent.map((frame) => textOf(frame.subarray(2)))
     }
-    const plain = await run('channel.k8s.io', masked(2, bytes('\0hi')))
+    const plain = await run('channel.k8s.io', maskedFrame(2, bytes('\0hi')))
     t.ok(plain.includes('\u0001out') && plain.includes('\u0001hi') && plain.includes('\u0002err'))
     t.notOk(
       plain.some((message) => message.startsWith('\u0003') && message.length > 2),
       'no ending',
     )
     t.ok(
-      (await run('', masked(2, bytes('\0hi')))).includes('\u0001hi'),
+      (await run('', maskedFrame(2, bytes('\0hi')))).includes('\u0001hi'),
       'a client that offers no subprotocol gets v1',
     )
-    const text = await run('v4.base64.channel.k8s.io', masked(1, bytes(`0${btoa('hi')}`)))
+    const text = await run('v4.base64.channel.k8s.io', maskedFrame(1, bytes(`0${btoa('hi')}`)))
     t.ok(text.includes(`1${btoa('hi')}`))
   },
 )
@@ -193,7 +197,7 @@ function shoutingPort(): PodConnection {
   }
 }
 
-function forward(headers: Readonly<Record<string, string>>, query: string): HttpUpgrade | Refusal {
+function forward(headers: Readonly<Record<string, string>>, query: string): HttpUpgrade | UpgradeRefusal {
   const tasks = new TaskGroup((error) => {
     throw error
   })
@@ -232,7 +236,7 @@ void t.test(
   async (t) => {
     const headers = { 'sec-websocket-key': 'x', 'sec-websocket-protocol': 'v4.channel.k8s.io' }
     t.match(forward(headers, 'ports=none'), { status: 400, message: /ports=80&ports=443/ })
-    const connection = new ScriptedConnection([masked(2, bytes('\0hi'))])
+    const connection = new ScriptedConnection([maskedFrame(2, bytes('\0hi'))])
     const serving = taken(forward(headers, 'port=80&ports=81')).serve(connection)
     const sent = () => connection.sent.map((frame) => textOf(frame.subarray(2)))
     while (!sent().includes('\0HI')) await new Promise((resolve) => setImmediate(resolve))

@@ -18,14 +18,14 @@ import { acceptHeaders, WebSocket } from '../../lib/platform/connections/web-soc
 import { chooseProtocol, commandProtocols, WebSocketStreams } from './web-socket-streams.ts'
 import { toBase64 } from '../../lib/platform/encoding/base64.ts'
 
-export interface Refusal {
+export interface UpgradeRefusal {
   readonly status: number
   readonly message: string
 }
 
 const logProtocols = ['binary.k8s.io', 'base64.binary.k8s.io', ''] as const
 
-function noneInCommon(offered: string | undefined, known: readonly string[]): Refusal {
+function noneInCommon(offered: string | undefined, known: readonly string[]): UpgradeRefusal {
   const names = known.filter((name) => name !== '').join(', ')
   return { status: 400, message: `no subprotocol in common: offered ${offered ?? 'none'}, served ${names}` }
 }
@@ -46,7 +46,7 @@ export function upgradeCommand(
     /** Releases resources if the client never opens its streams. */
     readonly abandon: () => void
   },
-): HttpUpgrade | Refusal {
+): HttpUpgrade | UpgradeRefusal {
   const { query, clock, signal, serve, abandon } = options
   const wanted = wantedStreams(query)
   const run = async (opening: Promise<CommandStreams>, close: () => Promise<void>) => {
@@ -92,7 +92,7 @@ export function upgradePortForward(
   request: HttpRequest,
   query: URLSearchParams,
   options: PortForwardOptions,
-): HttpUpgrade | Refusal {
+): HttpUpgrade | UpgradeRefusal {
   const key = request.headers['sec-websocket-key']
   if (key === undefined) {
     const offered = request.headers['x-stream-protocol-version']
@@ -130,7 +130,7 @@ export function upgradePortForward(
 }
 
 /** Upgrades a log request to WebSocket. */
-export function upgradeLog(request: HttpRequest, log: ByteSource): HttpUpgrade | Refusal {
+export function upgradeLog(request: HttpRequest, log: ByteSource): HttpUpgrade | UpgradeRefusal {
   const key = request.headers['sec-websocket-key']
   if (key === undefined)
     return { status: 400, message: 'logs are served over WebSocket or without an upgrade' }

@@ -6,13 +6,13 @@
  * the channel's digit, followed by base64.
  */
 import {
-  type CommandResult,
+  type StreamedExit,
   type CommandInput,
   type CommandStreams,
   resultAsStatus,
   resultAsText,
   type OutputName,
-  resizeOf,
+  parseTerminalSize,
   type WantedStreams,
 } from './command-streams.ts'
 import type { WebSocket } from '../../lib/platform/connections/web-socket.ts'
@@ -71,7 +71,7 @@ export class WebSocketStreams implements CommandStreams {
     await this.#send(channels[name], bytes)
   }
 
-  async finish(ending: CommandResult): Promise<void> {
+  async finish(ending: StreamedExit): Promise<void> {
     if (this.#subprotocol.hasStatus) return await this.#send(channels.error, resultAsStatus(ending))
     const text = resultAsText(ending)
     if (text.length > 0) await this.#send(channels.error, text)
@@ -83,7 +83,7 @@ export class WebSocketStreams implements CommandStreams {
       if (message === undefined) return undefined
       const { channel, payload } = this.#parse(message)
       if (channel === channels.stdin) return { kind: 'stdin', bytes: payload }
-      if (channel === channels.resize) return resizeOf(payload)
+      if (channel === channels.resize) return parseTerminalSize(payload)
       if (channel === channels.close && payload[0] === channels.stdin) return { kind: 'stdin-end' }
     }
   }

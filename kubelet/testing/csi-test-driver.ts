@@ -6,7 +6,7 @@ import { trusted, valueAt } from '../../lib/api/meta/json.ts'
 import { type GrpcServerCall, grpcCodes } from '../../lib/platform/grpc.ts'
 import type { Listener } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { decodeMessage, encodeMessage } from '../../lib/platform/encoding/protobuf/sparse.ts'
+import { decodeSparseMessage, encodeSparseMessage } from '../../lib/platform/encoding/protobuf/sparse.ts'
 import { defaultKubeletRoot } from '../csi/csi-driver.ts'
 import { type MethodName, methods } from '../csi/messages.ts'
 import { listenRpc } from '../rpc/socket-rpc.ts'
@@ -97,10 +97,10 @@ export class CsiTestDriver {
         call.finish({ code: grpcCodes.unimplemented, message: `unknown method ${call.path}` })
         return
       }
-      const request = decodeMessage(methods[method].request, bytes)
+      const request = decodeSparseMessage(methods[method].request, bytes)
       this.calls.push({ method, request })
       this.#handle(method, request).then(
-        (response) => call.reply(encodeMessage(methods[method].response, response)),
+        (response) => call.reply(encodeSparseMessage(methods[method].response, response)),
         (error: unknown) => {
           const code = error instanceof Refusal ? error.code : grpcCodes.internal
           call.finish({ code, message: error instanceof Error ? error.message : String(error) })

@@ -2,42 +2,45 @@
 import { persisted } from '../../lib/api/testing/persisted-meta.ts'
 import type { Container, PodSpec } from '../../lib/api/types.ts'
 import type * as api from '../../lib/api/types.ts'
-import type { Sandbox } from '../network/pod-network.ts'
+import type { PodSandbox } from '../network/pod-network.ts'
 import type { PodObservation } from '../pods/pod-model.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import type { ContainerRecord } from '../runtime/oci-runtime.ts'
 import { containerSpecHash } from '../containers/spec-hash.ts'
 
-export const nowMs = 1_767_225_600_000
+export const fixtureNowMs = 1_767_225_600_000
 
-export function podOf(spec: Partial<PodSpec> = {}, name = 'web'): Pod {
+export function podWithSpec(spec: Partial<PodSpec> = {}, name = 'web'): KubeletPod {
   return persisted<api.Pod>({
     apiVersion: 'v1',
     kind: 'Pod',
     metadata: { name, namespace: 'default', uid: `uid-${name}`, resourceVersion: '1' },
-    spec: { nodeName: 'n1', containers: [containerOf('c')], ...spec },
+    spec: { nodeName: 'n1', containers: [testContainer('c')], ...spec },
   })
 }
 
-export function containerOf(name: string, more: Partial<Container> = {}): Container {
+export function testContainer(name: string, more: Partial<Container> = {}): Container {
   return { name, image: 'skedia.local/web:1', ...more }
 }
 
-export function sandboxOf(more: Partial<Sandbox> = {}): Sandbox {
+export function sandboxOf(more: Partial<PodSandbox> = {}): PodSandbox {
   return {
     id: 's1',
     podUid: 'uid-web',
     podNamespace: 'default',
     podName: 'web',
     ip: '10.244.0.2',
-    createdAtMs: nowMs,
+    createdAtMs: fixtureNowMs,
     namespaces: { usesHostIpc: false, usesHostPid: false, runtimeHandler: '' },
     isReady: true,
     ...more,
   }
 }
 
-export function recordOf(containerName: string, more: Partial<ContainerRecord> = {}): ContainerRecord {
+export function testContainerRecord(
+  containerName: string,
+  more: Partial<ContainerRecord> = {},
+): ContainerRecord {
   const attempt = more.attempt ?? 0
   return {
     id: `${containerName}-${attempt}`,
@@ -48,12 +51,12 @@ export function recordOf(containerName: string, more: Partial<ContainerRecord> =
     kind: 'main',
     attempt,
     sandboxId: 's1',
-    specHash: containerSpecHash(containerOf(containerName)),
+    specHash: containerSpecHash(testContainer(containerName)),
     image: 'skedia.local/web:1',
     imageId: 'sha256:1',
     state: 'running',
-    createdAtMs: nowMs,
-    startedAtMs: nowMs,
+    createdAtMs: fixtureNowMs,
+    startedAtMs: fixtureNowMs,
     ...more,
   }
 }
@@ -64,7 +67,12 @@ export function endedOf(
   exitCode: number,
   more: Partial<ContainerRecord> = {},
 ): ContainerRecord {
-  return recordOf(containerName, { state: 'exited', exitCode, finishedAtMs: nowMs, ...more })
+  return testContainerRecord(containerName, {
+    state: 'exited',
+    exitCode,
+    finishedAtMs: fixtureNowMs,
+    ...more,
+  })
 }
 
 export function observationOf(more: Partial<PodObservation> = {}): PodObservation {

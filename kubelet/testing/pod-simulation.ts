@@ -4,7 +4,7 @@
  */
 import { assert } from '../../lib/platform/assert.ts'
 import { nextBackoff } from '../pods/backoff.ts'
-import type { Sandbox } from '../network/pod-network.ts'
+import type { PodSandbox } from '../network/pod-network.ts'
 import {
   isAlive,
   type ContainerOperation,
@@ -13,12 +13,12 @@ import {
   shouldRestart,
 } from '../pods/pod-model.ts'
 import { type PodAction, planPod } from '../pods/pod-plan.ts'
-import { newPodState, observe, type PodStateEvent, step } from '../pods/pod-state.ts'
+import { newPodState, observePodState, type PodStateEvent, stepPodState } from '../pods/pod-state.ts'
 import { podStatusOf } from '../pods/pod-status.ts'
 import type { PodStatus } from '../../lib/api/types.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import type { ContainerRecord } from '../runtime/oci-runtime.ts'
-import { nowMs as startMs, recordOf, sandboxOf } from './pod-fixtures.ts'
+import { fixtureNowMs as startMs, testContainerRecord, sandboxOf } from './pod-fixtures.ts'
 import { isSidecar } from '../../lib/api/core/pod-resources.ts'
 
 export type PodEvent =
@@ -33,7 +33,7 @@ const phaseOrder: Readonly<Record<string, number>> = { Pending: 0, Running: 1, S
 const passesMax = 2000
 
 export class PodSimulation {
-  readonly #pod: Pod
+  readonly #pod: KubeletPod
   #nowMs = startMs
   #state = newPodState()
   #sandboxes = 0
@@ -42,7 +42,7 @@ export class PodSimulation {
   readonly #work = new Map<string, ContainerWork>()
   #status: PodStatus | undefined
 
-  constructor(pod: Pod) {
+  constructor(pod: KubeletPod) {
     this.#pod = pod
   }
 
@@ -105,15 +105,15 @@ export class PodSimulation {
   }
 
   #observe(): PodObservation {
-    return { ...observe(this.#state), containers: this.#records, work: this.#work }
+    return { ...observePodState(this.#state), containers: this.#records, work: this.#work }
   }
 
-  get #sandbox(): Sandbox | undefined {
-    return observe(this.#state).sandbox
+  get #sandbox(): PodSandbox | undefined {
+    return observePodState(this.#state).sandbox
   }
 
   #step(event: PodStateEvent): void {
-    this.#state = step(this.#state, event, this.#nowMs)
+    this.#state = stepPodState(this.#state, event, this.#nowMs)
   }
 
   #pass(): number | undefined {
@@ -178,7 +178,10 @@ export class PodSimulation {
     assert(this.#sandbox?.isReady === true, 'a start without a sandbox')
     const phase = this.#status?.phase
     assert(phase !== 'Succeeded' && phase !== 'Failed', `${container.name} starts in a pod that is ${phase}`)
-    assert(observe(this.#state).termination === undefined, `${container.name} starts in a terminating pod`)
+    assert(
+      observePodState(this.#state).termination === undefined,
+      `${container.name} starts in a terminating pod`,
+    )
     assert(!own.some(isAlive), `${container.name} is already running`)
     assert(
       !own.some((record) => record.attempt >= attempt),
@@ -234,7 +237,7 @@ export class PodSimulation {
 
   #started(action: Extract<PodAction, { kind: 'start-container' }>): void {
     const { container, attempt, type } = action
-    const record = recordOf(container.name, {
+    const record = testContainerRecord(container.name, {
       attempt,
       kind: type,
       sandboxId: this.#sandbox?.id ?? '',
@@ -271,11 +274,11 @@ export class PodSimulation {
     if (this.#state.lifecycle.kind === 'finished') {
       assert(alive.length === 0 && this.#sandbox === undefined, 'a finished pod left something behind')
       const phase = this.#status?.phase
-      if (observe(this.#state).termination !== undefined)
+      if (observePodState(this.#state).termination !== undefined)
         assert(phase === 'Succeeded' || phase === 'Failed', `a deleted pod is stuck in ${phase}`)
       return
     }
-    assert(observe(this.#state).termination === undefined, 'a deleted pod does not terminate')
+    assert(observePodState(this.#state).termination === undefined, 'a deleted pod does not terminate')
     const waitsForInit = alive.some((record) => record.kind === 'init')
     for (const container of this.#pod.spec.containers) {
       const records = this.#records

@@ -11,8 +11,8 @@ import type { TlsIdentity } from '../../lib/platform/network.ts'
 import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { type Kubelet, type NodeHost, startKubelet } from '../index.ts'
-import type { Pod } from '../pods/pod.ts'
-import { podOf } from './pod-fixtures.ts'
+import type { KubeletPod } from '../pods/pod.ts'
+import { podWithSpec } from './pod-fixtures.ts'
 
 const waitMsMax = 60_000
 
@@ -100,7 +100,7 @@ export class RealNode<Host extends NodeHost = NodeHost> {
     throw new Error(`timed out waiting for ${what}: ${JSON.stringify(statuses)}`)
   }
 
-  untilPod(name: string, what: string, holds: (pod: Pod) => boolean): Promise<Pod> {
+  untilPod(name: string, what: string, holds: (pod: KubeletPod) => boolean): Promise<KubeletPod> {
     return this.until(`pod ${name} ${what}`, async () => {
       const pod = await this.pods.get(name)
       return holds(pod) && pod
@@ -108,7 +108,10 @@ export class RealNode<Host extends NodeHost = NodeHost> {
   }
 
   async create(name: string, spec: Partial<PodSpec>): Promise<void> {
-    this.api.set(pods, podOf({ restartPolicy: 'Never', terminationGracePeriodSeconds: 2, ...spec }, name))
+    this.api.set(
+      pods,
+      podWithSpec({ restartPolicy: 'Never', terminationGracePeriodSeconds: 2, ...spec }, name),
+    )
   }
 
   /** Waits for the pod to finish and returns its first container's terminated state. */

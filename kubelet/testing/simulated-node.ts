@@ -12,7 +12,7 @@ import {
   startKubelet,
 } from '../index.ts'
 import type { MachineFacts, MachineUsage } from '../host/node-host.ts'
-import { podOf } from './pod-fixtures.ts'
+import { podWithSpec } from './pod-fixtures.ts'
 
 /** One node with its API, in virtual time. */
 export class SimulatedNode extends TestWorld {
@@ -61,7 +61,7 @@ export class SimulatedNode extends TestWorld {
   }
 
   async create(name: string, spec: Partial<PodSpec> = {}): Promise<void> {
-    this.api.set(pods, podOf(spec, name))
+    this.api.set(pods, podWithSpec(spec, name))
   }
 
   async pod(name: string): Promise<Pod | undefined> {

@@ -2,8 +2,8 @@
 import type { GrpcServerCall } from '../../lib/platform/grpc.ts'
 import type { Listener, Network } from '../../lib/platform/network.ts'
 import {
-  decodeMessage,
-  encodeMessage,
+  decodeSparseMessage,
+  encodeSparseMessage,
   type MessageOf,
   type MessageTable,
 } from '../../lib/platform/encoding/protobuf/sparse.ts'
@@ -44,7 +44,7 @@ export class TestDevicePlugin {
   setHealth(changes: Readonly<Record<string, string>>): void {
     this.#health = { ...this.#health, ...changes }
     const devices = Object.entries(this.#health).map(([id, health]) => ({ id, health }))
-    this.#watch?.send(encodeMessage(deviceMethods.listAndWatch.response, { devices }))
+    this.#watch?.send(encodeSparseMessage(deviceMethods.listAndWatch.response, { devices }))
   }
 
   async close(): Promise<void> {
@@ -60,7 +60,7 @@ export class TestDevicePlugin {
     ) => {
       if (call.path === method.path)
         call.onMessage = (bytes) =>
-          call.reply(encodeMessage(method.response, handle(decodeMessage(method.request, bytes))))
+          call.reply(encodeSparseMessage(method.response, handle(decodeSparseMessage(method.request, bytes))))
     }
     on(deviceMethods.options, () => ({ preStartRequired: true, hasPreferences: true }))
     on(deviceMethods.prefer, ({ containers = [] }) => ({

@@ -4,7 +4,7 @@
  */
 import { configMaps } from '../../lib/api/core/config-map.ts'
 import type { ConfigMap } from '../../lib/api/types.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import { untilAborted } from '../../lib/platform/async/signals.ts'
 
@@ -19,7 +19,11 @@ const rootCaName = 'kube-root-ca.crt'
 const rootCaTtlMs = 50_000
 
 /** `closed` aborts shared reads, which belong to no single pod. */
-export function createConfigMapReader(clock: Clock, client: ApiClient, closed: AbortSignal): ConfigMapReader {
+export function createConfigMapReader(
+  clock: Clock,
+  client: ComponentClient,
+  closed: AbortSignal,
+): ConfigMapReader {
   const shared = new Map<
     string | undefined,
     { readonly expiresMs: number; readonly read: Promise<ConfigMap> }

@@ -6,7 +6,7 @@
  * Source: kubelet `volume/util/atomic_writer.go`, `volume/emptydir`, `subpath`.
  */
 import { fieldOf } from '../../lib/api/meta/json.ts'
-import { formatTime } from '../../lib/api/meta/time.ts'
+import { formatApiTime } from '../../lib/api/meta/time.ts'
 import { type FileKind, kindAt } from '../../lib/platform/host/canonical-path.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 import { type Files, FilesError } from '../../lib/platform/files.ts'
@@ -117,7 +117,7 @@ export class LinuxVolumeHost implements VolumeHost {
     const directory = this.#volume(options.podUid, options.volume)
     // The name begins with `..` and a timestamp, because programs that watch a volume ignore names of that
     // form.
-    const time = formatTime(this.#clock.wallMs()).slice(0, -1).replace(/\D/g, '_')
+    const time = formatApiTime(this.#clock.wallMs()).slice(0, -1).replace(/\D/g, '_')
     const next = `..${time}.${(Number(current?.split('.').at(-1)) || 0) + 1}`
     // The volume is world-writable, so restrict its parent directory to keep the host's users out.
     this.#files.chmod(this.#volume(options.podUid, ''), 0o750)

@@ -14,7 +14,7 @@ import type {
 } from '../../lib/api/types.ts'
 import { TestApi } from '../../lib/client/testing/test-api.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
-import { podOf } from '../testing/pod-fixtures.ts'
+import { podWithSpec } from '../testing/pod-fixtures.ts'
 import { LinuxStorageHost } from './linux-storage-host.ts'
 import { LinuxVolumeHost } from './linux-volume-host.ts'
 import { NodeStorage } from './node-storage.ts'
@@ -76,7 +76,7 @@ async function nodeIn(t: { testdir(): string }, root = t.testdir()): Promise<Nod
       }
       api.set(persistentVolumes, volumeBoundTo(volume, claim))
       api.set(persistentVolumeClaims, claimBoundTo(claim, volume))
-      return await storage.mount(podOf({ securityContext }), mounted, signal)
+      return await storage.mount(podWithSpec({ securityContext }), mounted, signal)
     },
   }
 }
@@ -192,5 +192,5 @@ t.test('a claim that is not bound is not mounted', async (t) => {
     crypto,
     csi: undefined,
   })
-  await t.rejects(storage.mount(podOf(), mounted, signal), /PVC "default\/data" is not bound/)
+  await t.rejects(storage.mount(podWithSpec(), mounted, signal), /PVC "default\/data" is not bound/)
 })

@@ -8,34 +8,34 @@
 import { nodes } from '../../lib/api/core/node.ts'
 import { expansionStatus, waitsForNode } from '../../lib/api/core/claim-expansion.ts'
 import { persistentVolumeClaims } from '../../lib/api/core/persistent-volume-claim.ts'
-import { persistentVolumes, sourcesOf } from '../../lib/api/core/persistent-volume.ts'
+import { persistentVolumes, volumeSourcesOf } from '../../lib/api/core/persistent-volume.ts'
 import {
   isClaimBound,
   isVolumeReachable,
   provisionedByAnnotation,
   requestedStorage,
 } from '../../lib/api/core/volume-binding.ts'
-import { claimNameOf, foreignClaimProblem } from '../../lib/api/core/volume-claims.ts'
+import { volumeClaimNameOf, foreignClaimProblem } from '../../lib/api/core/volume-claims.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../lib/api/persisted.ts'
 import type { CSIVolumeSource, Volume } from '../../lib/api/types.ts'
 import { formatQuantity, quantityOf, toWhole } from '../../lib/api/meta/quantity.ts'
 import { type AnyCsiCall, localPathDriver } from '../../lib/api/storage/csi-calls.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { type Clock, formatTime } from '../../lib/platform/clock.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
 import { toHex } from '../../lib/platform/encoding/hex.ts'
 import { defaultKubeletRoot } from '../csi/csi-driver.ts'
 import type { CsiMount, CsiVolumes } from '../csi/csi-volumes.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import { type DriverCall, localPathCall, unknownDriver } from './driver-calls.ts'
 import type { StorageHost } from './storage-host.ts'
-import { VolumeError } from './volume-content.ts'
+import { VolumeSetupError } from './volume-content.ts'
 import type { VolumeHost } from './volume-host.ts'
 import { allContainersOf } from '../pods/pod-model.ts'
 
 export interface NodeStorageOptions {
-  readonly client: ApiClient
+  readonly client: ComponentClient
   readonly nodeName: string
   readonly rootDir: string
   readonly host: StorageHost
@@ -97,7 +97,7 @@ export class NodeStorage {
    * pod runs.
    * @throws VolumeError, RpcError, ApiError, NetworkError
    */
-  async mount(pod: Pod, volume: Volume, signal: AbortSignal): Promise<string> {
+  async mount(pod: KubeletPod, volume: Volume, signal: AbortSignal): Promise<string> {
     const podUid = pod.metadata.uid
     const isMounted = (await this.#options.volumes.find(podUid, volume.name)) !== undefined
     if (volume.csi !== undefined) {
@@ -107,7 +107,7 @@ export class NodeStorage {
     const claim = await this.#claimOf(pod, volume, signal)
     const { namespace, name, deletionTimestamp } = claim.metadata
     if (!isMounted && deletionTimestamp !== undefined)
-      throw new VolumeError(`can't start pod because PVC ${namespace}/${name} is being deleted`)
+      throw new VolumeSetupError(`can't start pod because PVC ${namespace}/${name} is being deleted`)
     const bound = await this.#volumeOf(claim, signal)
     const { csi, ...spec } = bound.spec
     const isBlock = spec.volumeMode === 'Block'
@@ -136,7 +136,7 @@ export class NodeStorage {
     return path
   }
 
-  #inlineMount(pod: Pod, volume: string, source: CSIVolumeSource): CsiMount {
+  #inlineMount(pod: KubeletPod, volume: string, source: CSIVolumeSource): CsiMount {
     const { namespace, uid } = pod.metadata
     const { nodePublishSecretRef, ...rest } = source
     const id = toHex(this.#options.crypto.digest(`${uid}${volume}`))
@@ -158,7 +158,9 @@ export class NodeStorage {
   async #mountCsi(mount: CsiMount, isMounted: boolean, signal: AbortSignal): Promise<string> {
     const { csi, host } = this.#options
     if (csi === undefined)
-      throw new VolumeError(`volume "${mount.specName}" is of type csi, and this node has no storage drivers`)
+      throw new VolumeSetupError(
+        `volume "${mount.specName}" is of type csi, and this node has no storage drivers`,
+      )
     const path = await csi.mount(mount, signal)
     if (isMounted) return path
     if (await csi.supportsFsGroup(mount, signal)) await this.#applyFsGroup(mount.pod, path)
@@ -184,13 +186,13 @@ export class NodeStorage {
       .updateStatus({ ...claim, status }, { signal })
   }
 
-  async #claimOf(pod: Pod, volume: Volume, signal: AbortSignal): Promise<PersistentVolumeClaim> {
+  async #claimOf(pod: KubeletPod, volume: Volume, signal: AbortSignal): Promise<PersistentVolumeClaim> {
     const { namespace } = pod.metadata
-    const name = claimNameOf(pod, volume) ?? ''
+    const name = volumeClaimNameOf(pod, volume) ?? ''
     const claim = await this.#options.client.resource(persistentVolumeClaims, namespace).get(name, { signal })
     const foreign = volume.ephemeral === undefined ? undefined : foreignClaimProblem(pod, claim)
-    if (foreign !== undefined) throw new VolumeError(foreign)
-    if (!isClaimBound(claim)) throw new VolumeError(`PVC "${namespace}/${name}" is not bound`)
+    if (foreign !== undefined) throw new VolumeSetupError(foreign)
+    if (!isClaimBound(claim)) throw new VolumeSetupError(`PVC "${namespace}/${name}" is not bound`)
     return claim
   }
 
@@ -200,13 +202,15 @@ export class NodeStorage {
     const volume = await client.resource(persistentVolumes).get(name, { signal })
     const { claimRef, nodeAffinity } = volume.spec
     if (claimRef?.uid !== claim.metadata.uid)
-      throw new VolumeError(
+      throw new VolumeSetupError(
         `PersistentVolume "${name}" is bound to a claim other than "${claim.metadata.name}"`,
       )
     if (nodeAffinity !== undefined) {
       const node = await client.resource(nodes).get(nodeName, { signal })
       if (!isVolumeReachable(volume, node))
-        throw new VolumeError(`volume "${name}" cannot be mounted: its nodeAffinity does not match this node`)
+        throw new VolumeSetupError(
+          `volume "${name}" cannot be mounted: its nodeAffinity does not match this node`,
+        )
     }
     return volume
   }
@@ -215,7 +219,9 @@ export class NodeStorage {
     const { volumes, host } = this.#options
     const device = spec.volumeMode === 'Block' ? 'BlockDevice' : undefined
     if ((spec.hostPath ?? spec.local) !== undefined && (spec.mountOptions ?? []).length > 0)
-      throw new VolumeError(`volume "${metadata.name}": Mount options are not supported for this volume type`)
+      throw new VolumeSetupError(
+        `volume "${metadata.name}": Mount options are not supported for this volume type`,
+      )
     // Resolve the path like a hostPath volume, because a provisioner's pod may have created it in one of the
     // node's own directories.
     if (spec.hostPath !== undefined) {
@@ -230,17 +236,17 @@ export class NodeStorage {
       try {
         await volumes.checkHostPath(source, device ?? 'Directory')
       } catch (error) {
-        throw new VolumeError(`local volume "${metadata.name}": ${messageOf(error)}`)
+        throw new VolumeSetupError(`local volume "${metadata.name}": ${messageOf(error)}`)
       }
       return source
     }
-    const [kind = 'unknown'] = Object.keys(sourcesOf(spec))
-    throw new VolumeError(
+    const [kind = 'unknown'] = Object.keys(volumeSourcesOf(spec))
+    throw new VolumeSetupError(
       `volume "${metadata.name}" is of type ${kind}, which this node cannot mount: use local, hostPath or csi`,
     )
   }
 
-  async #applyFsGroup(pod: Pod, path: string): Promise<void> {
+  async #applyFsGroup(pod: KubeletPod, path: string): Promise<void> {
     const { fsGroup, fsGroupChangePolicy } = pod.spec.securityContext
     const { host } = this.#options
     if (fsGroup === undefined) return
@@ -250,10 +256,10 @@ export class NodeStorage {
 }
 
 /** A block volume goes into volumeDevices and a file system into volumeMounts. @throws VolumeError */
-function checkUse(pod: Pod, volume: string, isBlock: boolean): void {
+function checkUse(pod: KubeletPod, volume: string, isBlock: boolean): void {
   const wrong = isBlock ? 'volumeMounts' : 'volumeDevices'
   if (allContainersOf(pod).some((container) => container[wrong]?.some(({ name }) => name === volume)))
-    throw new VolumeError(
+    throw new VolumeSetupError(
       `volume "${volume}" has volumeMode ${isBlock ? 'Block' : 'Filesystem'}, but is specified in ${wrong}`,
     )
 }

@@ -2,11 +2,11 @@
  * The files that every container gets: /etc/hosts, /etc/resolv.conf, its hostname. Pure.
  * Source: kubelet `kubelet_pods.go` (ensureHostsFile, GeneratePodHostNameAndDomain), `network/dns`.
  */
-import { isLoopback } from '../../lib/platform/host/resolver-file.ts'
-import type { Pod } from '../pods/pod.ts'
+import { isLoopbackAddress } from '../../lib/platform/host/resolver-file.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 
 /** At most 63 characters, not ending in `-` or `.`. */
-export function hostnameOf(pod: Pod, nodeName: string): string {
+export function hostnameOf(pod: KubeletPod, nodeName: string): string {
   if (pod.spec.hostNetwork === true) return nodeName
   if (pod.spec.hostnameOverride) return pod.spec.hostnameOverride
   const wanted = pod.spec.hostname || pod.metadata.name || 'pod'
@@ -19,7 +19,7 @@ const hostnameLengthMax = 64
  * The UTS hostname: the short name, or the FQDN with `setHostnameAsFQDN`.
  * @throws Error if it is too long
  */
-export function utsHostnameOf(pod: Pod, hostname: string, clusterDomain: string): string {
+export function utsHostnameOf(pod: KubeletPod, hostname: string, clusterDomain: string): string {
   const domain = domainOf(pod, clusterDomain)
   if (pod.spec.setHostnameAsFQDN !== true || pod.spec.hostNetwork || domain === '') return hostname
   const full = `${hostname}.${domain}`
@@ -30,7 +30,7 @@ export function utsHostnameOf(pod: Pod, hostname: string, clusterDomain: string)
 }
 
 /** Pods with a subdomain have a name in the cluster's DNS. */
-function domainOf(pod: Pod, clusterDomain: string): string {
+function domainOf(pod: KubeletPod, clusterDomain: string): string {
   const subdomain = pod.spec.subdomain
   return subdomain && !pod.spec.hostnameOverride
     ? `${subdomain}.${pod.metadata.namespace}.svc.${clusterDomain}`
@@ -39,7 +39,7 @@ function domainOf(pod: Pod, clusterDomain: string): string {
 
 /** Generates /etc/hosts, including hostAliases. A `hostNetwork` pod starts from the node's file. */
 export function hostsFile(options: {
-  readonly pod: Pod
+  readonly pod: KubeletPod
   readonly podIP: string
   readonly hostname: string
   readonly clusterDomain: string
@@ -80,7 +80,7 @@ function ownLines(options: Parameters<typeof hostsFile>[0]): string[] {
 }
 
 export interface ResolvConfOptions {
-  readonly pod: Pod
+  readonly pod: KubeletPod
   readonly clusterDns: readonly string[]
   readonly clusterDomain: string
   /** The node's resolv.conf. */
@@ -101,7 +101,7 @@ export function resolvConf(options: ResolvConfOptions): string {
     clusterDns.length > 0 &&
     (policy === 'ClusterFirstWithHostNet' || (policy === 'ClusterFirst' && pod.spec.hostNetwork !== true))
   const found = parse(options.nodeText)
-  const reachable = found.servers.filter((server) => !isLoopback(server))
+  const reachable = found.servers.filter((server) => !isLoopbackAddress(server))
   const node = { ...found, servers: reachable.length > 0 ? reachable : clusterDns }
   const namespace = pod.metadata.namespace
   const base =

@@ -1,9 +1,9 @@
 /** Requests pod-bound ServiceAccount tokens for projected volumes and CSI drivers. */
 import { serviceAccounts } from '../../lib/api/core/service-account.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
-import type { Pod } from '../pods/pod.ts'
-import { VolumeError } from './volume-content.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
+import type { KubeletPod } from '../pods/pod.ts'
+import { VolumeSetupError } from './volume-content.ts'
 
 interface PodToken {
   readonly token: string
@@ -12,8 +12,8 @@ interface PodToken {
 
 /** Without an audience, the token is for the API server. @throws VolumeError, ApiError, NetworkError */
 export async function requestPodToken(
-  client: ApiClient,
-  { metadata, spec }: Pod,
+  client: ComponentClient,
+  { metadata, spec }: KubeletPod,
   { audience, expirationSeconds }: { readonly audience?: string; readonly expirationSeconds?: number },
   signal: AbortSignal,
 ): Promise<PodToken> {
@@ -32,6 +32,6 @@ export async function requestPodToken(
     signal,
   })
   const { token, expirationTimestamp = '' } = trusted<{ status?: Partial<PodToken> }>(response).status ?? {}
-  if (token === undefined) throw new VolumeError('the TokenRequest response has no token')
+  if (token === undefined) throw new VolumeSetupError('the TokenRequest response has no token')
   return { token, expirationTimestamp }
 }

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { KubeletConfig } from '../index.ts'
-import { containerOf } from '../testing/pod-fixtures.ts'
+import { testContainer } from '../testing/pod-fixtures.ts'
 import { SimulatedNode } from '../testing/simulated-node.ts'
 
 /** The distinct contents of a running pod's one-hour token file, over 50 minutes. */
@@ -14,7 +14,7 @@ async function tokensOf(config: Partial<KubeletConfig>): Promise<readonly string
   }
   await node.start(config)
   const sources = [{ serviceAccountToken: { path: 'token' } }]
-  const containers = [containerOf('c', { volumeMounts: [{ name: 'token', mountPath: '/token' }] })]
+  const containers = [testContainer('c', { volumeMounts: [{ name: 'token', mountPath: '/token' }] })]
   await node.create('web', { containers, volumes: [{ name: 'token', projected: { sources } }] })
   await node.run(50 * 60_000)
   t.same(await node.running(), ['web/c/0'])

@@ -6,7 +6,7 @@ import { secrets } from '../../lib/api/core/secret.ts'
 import { parseQuantity, toWhole } from '../../lib/api/meta/quantity.ts'
 import { isNotFound } from '../../lib/api/meta/status.ts'
 import type { ConfigMap, Container, Secret, Volume, VolumeMount } from '../../lib/api/types.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { type Clock, parseTime } from '../../lib/platform/clock.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
@@ -15,12 +15,12 @@ import { podGroup } from '../pods/control-groups.ts'
 import { ContainerConfigError, expander, type EnvVariable, type PodFacts } from '../containers/environment.ts'
 import type { ImageService } from '../images/image-service.ts'
 import { allContainersOf } from '../pods/pod-model.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import type { ContainerDevice, ContainerMount } from '../runtime/oci-runtime.ts'
 import type { ConfigMapReader } from './config-map-reader.ts'
 import type { NodeStorage } from './node-storage.ts'
 import { requestPodToken } from './pod-token.ts'
-import { VolumeError, volumeContent } from './volume-content.ts'
+import { VolumeSetupError, volumeContent } from './volume-content.ts'
 import type { VolumeHost } from './volume-host.ts'
 import { hugePageVolumeOf } from '../pods/huge-pages.ts'
 
@@ -52,13 +52,13 @@ const propagations: Readonly<Record<string, 'rshared' | 'rslave'>> = {
 
 export class PodVolumes {
   readonly #clock: Clock
-  readonly #client: ApiClient
+  readonly #client: ComponentClient
   readonly #readConfigMap: ConfigMapReader
   readonly #host: VolumeHost
   readonly #images: Pick<ImageService, 'find'>
   readonly #storage: NodeStorage
   readonly #skipsTokens: boolean
-  readonly #currentPod: () => Pod
+  readonly #currentPod: () => KubeletPod
   readonly #tokens = new Map<string, Token>()
   readonly #lastConfigMaps = new Map<string, ConfigMap>()
   readonly #lastSecrets = new Map<string, Secret>()
@@ -68,14 +68,14 @@ export class PodVolumes {
 
   constructor(options: {
     readonly clock: Clock
-    readonly client: ApiClient
+    readonly client: ComponentClient
     readonly readConfigMap: ConfigMapReader
     readonly host: VolumeHost
     readonly images: Pick<ImageService, 'find'>
     readonly storage: NodeStorage
     readonly skipsTokens: boolean
     /** Returns the current pod, because downward API volumes track its labels and annotations. */
-    readonly pod: () => Pod
+    readonly pod: () => KubeletPod
   }) {
     this.#clock = options.clock
     this.#client = options.client
@@ -87,7 +87,7 @@ export class PodVolumes {
     this.#currentPod = options.pod
   }
 
-  get #pod(): Pod {
+  get #pod(): KubeletPod {
     return this.#currentPod()
   }
 
@@ -304,7 +304,7 @@ export class PodVolumes {
         isSecret: volume.configMap === undefined,
       })
     const [kind = 'unknown'] = Object.keys(volume).filter((key) => key !== 'name')
-    throw new VolumeError(
+    throw new VolumeSetupError(
       `volume "${volume.name}" is of type ${kind}, which this node cannot mount: use emptyDir, hostPath, configMap, secret, downwardAPI, projected or a claim`,
     )
   }
@@ -344,7 +344,7 @@ export class PodVolumes {
  * A volume that no container refers to is not set up, so its source need not exist. An image volume is
  * mounted with its container.
  */
-function refreshedVolumesOf(pod: Pod): readonly Volume[] {
+function refreshedVolumesOf(pod: KubeletPod): readonly Volume[] {
   const used = allContainersOf(pod).flatMap(({ volumeMounts = [], volumeDevices = [] }) => [
     ...volumeMounts,
     ...volumeDevices,
@@ -384,7 +384,7 @@ function volumeReferences({ configMap, secret, projected }: Volume): References 
   }
 }
 
-function environmentReferences(pod: Pod): References {
+function environmentReferences(pod: KubeletPod): References {
   const references: References = { configMaps: new Set(), secrets: new Set() }
   for (const container of allContainersOf(pod)) {
     for (const { configMapRef, secretRef } of container.envFrom ?? []) {

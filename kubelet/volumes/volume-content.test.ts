@@ -1,10 +1,10 @@
 import t from 'tap'
 import type { Volume } from '../../lib/api/types.ts'
-import { podOf } from '../testing/pod-fixtures.ts'
-import { volumeContent, VolumeError, type VolumeSources } from './volume-content.ts'
+import { podWithSpec } from '../testing/pod-fixtures.ts'
+import { volumeContent, VolumeSetupError, type VolumeSources } from './volume-content.ts'
 
 const sources: VolumeSources = {
-  pod: { ...podOf(), metadata: { ...podOf().metadata, labels: { b: '2', a: '1' } } },
+  pod: { ...podWithSpec(), metadata: { ...podWithSpec().metadata, labels: { b: '2', a: '1' } } },
   facts: { podIPs: [''], hostIPs: [''], nodeName: 'n1', allocatable: { cpu: '1000m', memory: '1' } },
   configMap: (name) =>
     name === 'settings'
@@ -50,10 +50,10 @@ t.test('a secret is decoded', async (t) => {
 })
 
 t.test('a missing object or key is an error unless it is optional', async (t) => {
-  t.throws(() => files({ configMap: { name: 'none' } }), new VolumeError('configmap "none" not found'))
+  t.throws(() => files({ configMap: { name: 'none' } }), new VolumeSetupError('configmap "none" not found'))
   t.throws(
     () => files({ secret: { secretName: 'keys', items: [{ key: 'no', path: 'x' }] } }),
-    new VolumeError('secret "keys" references non-existent key: no'),
+    new VolumeSetupError('secret "keys" references non-existent key: no'),
   )
   t.same(files({ configMap: { name: 'none', optional: true } }), {})
 })
@@ -95,8 +95,8 @@ t.test('other volume types have no generated content', async (t) => {
 
 t.test('a token is private when the pod has a single user or an fsGroup', async (t) => {
   const volume = { name: 'v', projected: { sources: [{ serviceAccountToken: { path: 'token' } }] } }
-  const access = (spec: Parameters<typeof podOf>[0]) =>
-    volumeContent(volume, { ...sources, pod: podOf(spec) })?.flatMap(({ mode, uid }) => [mode, uid])
+  const access = (spec: Parameters<typeof podWithSpec>[0]) =>
+    volumeContent(volume, { ...sources, pod: podWithSpec(spec) })?.flatMap(({ mode, uid }) => [mode, uid])
   const securityContext = { runAsUser: 1000 }
   t.strictSame(access({ securityContext }), [0o600, 1000])
   t.strictSame(access({ securityContext: { fsGroup: 5 } }), [0o600, undefined])

@@ -16,12 +16,12 @@ import { isDefined } from '../../lib/platform/narrowing.ts'
 import { cleanPath } from '../containers/container-path.ts'
 import { type PodFacts, fieldValue, resourceValue } from '../containers/environment.ts'
 import { initContainersOf, mainContainersOf } from '../pods/pod-model.ts'
-import type { Pod } from '../pods/pod.ts'
+import type { KubeletPod } from '../pods/pod.ts'
 import type { VolumeFile } from './volume-host.ts'
 import { fromBase64 } from '../../lib/platform/encoding/base64.ts'
 
 /** A volume cannot be set up. The message goes into the FailedMount event. */
-export class VolumeError extends Error {
+export class VolumeSetupError extends Error {
   readonly code = 'E_VOLUME'
   constructor(message: string) {
     super(message)
@@ -30,7 +30,7 @@ export class VolumeError extends Error {
 }
 
 export interface VolumeSources {
-  readonly pod: Pod
+  readonly pod: KubeletPod
   readonly facts: PodFacts
   readonly configMap: (name: string) => ConfigMap | undefined
   readonly secret: (name: string) => Secret | undefined
@@ -73,13 +73,13 @@ function projectedFiles(
     const token = sources.token(audience, expirationSeconds ?? 3600)
     return [{ ...file(path, token, isPrivate ? 0o600 : mode), uid }]
   }
-  throw new VolumeError(
+  throw new VolumeSetupError(
     'projected volume has an unsupported source: use configMap, secret, downwardAPI or serviceAccountToken',
   )
 }
 
 /** The `runAsUser` that all init and app containers share, if any. Upstream: `FsUserFrom`. */
-function commonUserOf(pod: Pod): number | undefined {
+function commonUserOf(pod: KubeletPod): number | undefined {
   const [first, ...others] = [...initContainersOf(pod), ...mainContainersOf(pod)].map(
     (container) => container.securityContext?.runAsUser ?? pod.spec.securityContext.runAsUser,
   )
@@ -94,7 +94,7 @@ function configMapFiles(
   const object = sources.configMap(source.name ?? '')
   if (object === undefined) {
     if (source.optional === true) return []
-    throw new VolumeError(`configmap "${source.name}" not found`)
+    throw new VolumeSetupError(`configmap "${source.name}" not found`)
   }
   const contents = new Map<string, Uint8Array>()
   for (const [key, value] of Object.entries(object.data ?? {}))
@@ -107,7 +107,7 @@ function secretFiles(source: SecretProjection, mode: number, sources: VolumeSour
   const object = sources.secret(source.name ?? '')
   if (object === undefined) {
     if (source.optional === true) return []
-    throw new VolumeError(`secret "${source.name}" not found`)
+    throw new VolumeSetupError(`secret "${source.name}" not found`)
   }
   const contents = new Map<string, Uint8Array>()
   for (const [key, value] of Object.entries(object.data ?? {})) contents.set(key, fromBase64(value))
@@ -128,7 +128,7 @@ function keyedFiles(
     .map((item) => {
       const content = contents.get(item.key)
       if (content === undefined && !isOptional)
-        throw new VolumeError(`${what} references non-existent key: ${item.key}`)
+        throw new VolumeSetupError(`${what} references non-existent key: ${item.key}`)
       return content === undefined
         ? undefined
         : { path: safePath(item.path), content, mode: item.mode ?? mode }
@@ -165,7 +165,7 @@ function merged(files: readonly VolumeFile[]): readonly VolumeFile[] {
 
 function safePath(path: string): string {
   if (path.startsWith('/') || path.split('/').includes('..') || path === '') {
-    throw new VolumeError(`path "${path}" of a volume item must be relative and must not contain ".."`)
+    throw new VolumeSetupError(`path "${path}" of a volume item must be relative and must not contain ".."`)
   }
   return cleanPath(path).slice(1)
 }

@@ -1,11 +1,11 @@
 import t from 'tap'
-import { catalog, findKind, findKindByGvk } from './catalog.ts'
+import { kindCatalog, findKind, findKindByGvk } from './catalog.ts'
 import { checkKind } from './testing/kind-conformance.ts'
 
 void t.test('every kind has a unique path and can be looked up by resource and by kind', (t) => {
-  const paths = new Set(catalog.map((kind) => `${kind.group}/${kind.version}/${kind.resource}`))
-  t.equal(paths.size, catalog.length)
-  for (const kind of catalog) {
+  const paths = new Set(kindCatalog.map((kind) => `${kind.group}/${kind.version}/${kind.resource}`))
+  t.equal(paths.size, kindCatalog.length)
+  for (const kind of kindCatalog) {
     t.equal(findKind(kind.group, kind.version, kind.resource), kind)
     t.equal(findKindByGvk(kind.group, kind.version, kind.kind), kind)
   }
@@ -14,7 +14,7 @@ void t.test('every kind has a unique path and can be looked up by resource and b
 
 void t.test('short names are unique, except across versions of one resource', (t) => {
   const owners = new Map<string, string>()
-  for (const kind of catalog) {
+  for (const kind of kindCatalog) {
     for (const name of [...kind.shortNames, kind.singular, kind.resource]) {
       const owner = owners.get(name) ?? kind.resource
       t.equal(owner, kind.resource, name)
@@ -24,7 +24,7 @@ void t.test('short names are unique, except across versions of one resource', (t
   t.end()
 })
 
-for (const kind of catalog) {
+for (const kind of kindCatalog) {
   void t.test(`${kind.kind} of ${kind.group || 'core'}/${kind.version} satisfies the Kind contract`, (t) => {
     checkKind(t, kind)
     t.end()

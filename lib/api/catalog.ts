@@ -48,7 +48,7 @@ import { serviceAccounts } from './core/service-account.ts'
 import { services } from './core/service.ts'
 import { endpointSlices } from './discovery/endpoint-slice.ts'
 import { eventsV1Events } from './events/event.ts'
-import { type Features, isServed, type Switches } from './features.ts'
+import { type Features, isKindServed, type Switches } from './features.ts'
 import { flowSchemas } from './flowcontrol/flow-schema.ts'
 import { priorityLevelConfigurations } from './flowcontrol/priority-level-configuration.ts'
 import type { Kind } from './kind.ts'
@@ -76,7 +76,7 @@ import { storageClasses } from './storage/storage-class.ts'
 import { volumeAttachments } from './storage/volume-attachment.ts'
 import { volumeAttributesClasses } from './storage/volume-attributes-class.ts'
 
-export const catalog: readonly Kind[] = [
+export const kindCatalog: readonly Kind[] = [
   anyKind(bindings),
   anyKind(componentStatuses),
   anyKind(configMaps),
@@ -150,7 +150,7 @@ export const catalog: readonly Kind[] = [
 /**
  * The kinds that every release serves. A client finds the others through discovery, like custom resources.
  */
-export const commonKinds: readonly Kind[] = catalog.filter((kind) => kind.gate === undefined)
+export const commonKinds: readonly Kind[] = kindCatalog.filter((kind) => kind.gate === undefined)
 
 /** Earlier versions of stable kinds, with the same fields. They are served only on request. */
 export const prereleaseKinds: readonly Kind[] = ['v1beta1', 'v1alpha1'].flatMap((version) =>
@@ -170,16 +170,18 @@ export const prereleaseKinds: readonly Kind[] = ['v1beta1', 'v1alpha1'].flatMap(
  * `api/alpha` or `api/beta`. By default they are served where they are the only versions of their kind.
  */
 export function servedKinds(features: Features, runtimeConfig: Switches = {}): readonly Kind[] {
-  const stable = catalog.filter((kind) => isServed(features, kind))
+  const stable = kindCatalog.filter((kind) => isKindServed(features, kind))
   const isWanted = ({ group, version, resource }: Kind): boolean =>
     runtimeConfig[`${group}/${version}`] ??
     runtimeConfig[version.includes('alpha') ? 'api/alpha' : 'api/beta'] ??
     !stable.some((kind) => kind.group === group && kind.resource === resource)
-  return [...stable, ...prereleaseKinds.filter((kind) => isServed(features, kind) && isWanted(kind))]
+  return [...stable, ...prereleaseKinds.filter((kind) => isKindServed(features, kind) && isWanted(kind))]
 }
 
-const byResource = new Map(catalog.map((kind) => [`${kind.group}/${kind.version}/${kind.resource}`, kind]))
-const byKind = new Map(catalog.map((kind) => [`${kind.group}/${kind.version}/${kind.kind}`, kind]))
+const byResource = new Map(
+  kindCatalog.map((kind) => [`${kind.group}/${kind.version}/${kind.resource}`, kind]),
+)
+const byKind = new Map(kindCatalog.map((kind) => [`${kind.group}/${kind.version}/${kind.kind}`, kind]))
 
 /** Looks up a kind by its plural resource name, such as `pods`. */
 export function findKind(group: string, version: string, resource: string): Kind | undefined {

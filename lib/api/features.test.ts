@@ -1,5 +1,5 @@
 import t from 'tap'
-import { catalog, commonKinds, servedKinds } from './catalog.ts'
+import { kindCatalog, commonKinds, servedKinds } from './catalog.ts'
 import { type FeatureSettings, kubernetesVersions, resolveFeatures } from './features.ts'
 
 void t.test('a gate has the default of its release', async (t) => {
@@ -59,5 +59,5 @@ void t.test('a kind is served from the release that introduces it', async (t) =>
   t.same(versionsOf({}), ['v1'])
   t.same(versionsOf({}, { 'admissionregistration.k8s.io/v1alpha1': true }), ['v1', 'v1alpha1'])
   t.same(servedKinds(resolveFeatures({ version: '1.33' })), commonKinds)
-  t.same(servedKinds(resolveFeatures()), catalog)
+  t.same(servedKinds(resolveFeatures()), kindCatalog)
 })

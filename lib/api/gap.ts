@@ -1,7 +1,7 @@
 /** An entry in the table of unimplemented features in `gaps.ts`. */
 import type { KubeObject } from './kind.ts'
 
-export interface Gap {
+export interface FeatureGap {
   /** The field or feature, as listed in the documentation. */
   readonly what: string
   /** The consequence and a workaround. */

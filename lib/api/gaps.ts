@@ -7,12 +7,12 @@
 import { isDefined } from '../platform/narrowing.ts'
 import { anyContainer, inKind, inPodSpecs, type KindFields } from './core/pod-paths.ts'
 import { volumeGaps } from './core/volume-gaps.ts'
-import type { Gap } from './gap.ts'
+import type { FeatureGap } from './gap.ts'
 import type { KubeObject } from './kind.ts'
 import { findFields } from './meta/field-pattern.ts'
 import { deepEqual } from './meta/json.ts'
 
-function fieldGap(what: string, fields: KindFields, instead: string): Gap {
+function fieldGap(what: string, fields: KindFields, instead: string): FeatureGap {
   return {
     what,
     instead,
@@ -30,7 +30,7 @@ function isSet(value: unknown): boolean {
 
 const noSeLinux = 'SELinux labels are not applied; confine the container with seccomp and capabilities'
 
-export const gaps: readonly Gap[] = [
+export const gaps: readonly FeatureGap[] = [
   fieldGap('pods: seLinuxOptions', inPodSpecs('securityContext.seLinuxOptions'), noSeLinux),
   fieldGap(
     'containers: seLinuxOptions',

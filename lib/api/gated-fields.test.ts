@@ -1,9 +1,9 @@
 import t from 'tap'
-import { type KubernetesVersion, resolveFeatures } from './features.ts'
+import { type SupportedVersion, resolveFeatures } from './features.ts'
 import { withGatesApplied } from './gated-fields.ts'
 import type { KubeObject } from './kind.ts'
 
-function write(version: KubernetesVersion, kind: string, spec: object, previous?: object) {
+function write(version: SupportedVersion, kind: string, spec: object, previous?: object) {
   const objectOf = (given: object): KubeObject => ({ apiVersion: 'v1', kind, metadata: {}, spec: given })
   const warnings: string[] = []
   const context = { previous: previous && objectOf(previous), warnings }

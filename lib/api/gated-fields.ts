@@ -6,7 +6,7 @@ import { anyContainer, inKind, inPodSpecs, type KindFields, podSpecPaths } from 
 import { type Features, isOnByDefault } from './features.ts'
 import { isSwitchable, type UpstreamGate } from './gates.ts'
 import type { KubeObject } from './kind.ts'
-import { type FoundField, findFields, mapFields } from './meta/field-pattern.ts'
+import { type MatchedField, findFields, mapFields } from './meta/field-pattern.ts'
 import { deepEqual, fieldOf, isArray } from './meta/json.ts'
 
 const anyStatus = 'status.containerStatuses|initContainerStatuses|ephemeralContainerStatuses.*'
@@ -194,7 +194,7 @@ function withoutEmptyPodClaims(object: KubeObject): KubeObject {
   )
 }
 
-function firstUseOf({ fields }: DisabledFeature, object: unknown): FoundField | undefined {
+function firstUseOf({ fields }: DisabledFeature, object: unknown): MatchedField | undefined {
   for (const { pattern, isGated } of fields)
     for (const found of findFields(object, pattern)) if (isGated(found.value)) return found
   return undefined

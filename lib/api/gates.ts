@@ -64,9 +64,9 @@ export const switchableGates = [
   'WatchList',
 ] as const satisfies readonly UpstreamGate[]
 
-export type Gate = (typeof switchableGates)[number]
+export type FeatureGate = (typeof switchableGates)[number]
 
-export function isSwitchable(name: string): name is Gate {
+export function isSwitchable(name: string): name is FeatureGate {
   return switchableGates.some((gate) => gate === name)
 }
 
@@ -197,7 +197,7 @@ export const missingGates: readonly UpstreamGate[] = [
 ]
 
 /** Skedia 0.3.0 had these features although they are off in Kubernetes 1.33. */
-export const gatesOf030: readonly Gate[] = [
+export const gatesOf030: readonly FeatureGate[] = [
   'ContainerStopSignals',
   'HPAConfigurableTolerance',
   'MaxUnavailableStatefulSet',

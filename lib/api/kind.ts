@@ -5,9 +5,9 @@
  *
  * The functions use no clock, randomness or I/O, and never mutate their arguments.
  */
-import type { Schema } from './apiextensions/json-schema.ts'
+import type { CrdSchema } from './apiextensions/json-schema.ts'
 import type { Features } from './features.ts'
-import type { Gate } from './gates.ts'
+import type { FeatureGate } from './gates.ts'
 import type { FieldError } from './meta/field-error.ts'
 import type { ObjectMeta } from './types.ts'
 
@@ -33,7 +33,7 @@ export interface Resource<T = KubeObject> {
 }
 
 /** A column in `kubectl get` output. `cell` receives the object and the wall-clock time in milliseconds. */
-export interface Column<T> {
+export interface TableColumn<T> {
   readonly name: string
   readonly type: 'string' | 'integer' | 'number' | 'boolean' | 'date'
   readonly format?: string
@@ -89,7 +89,7 @@ export type CostListener = (cost: number) => void
 
 export interface Kind<T = KubeObject> extends Resource<T> {
   /** The kind is served only if this feature gate is on. */
-  readonly gate?: Gate
+  readonly gate?: FeatureGate
   readonly singular: string
   readonly listKind: string
   readonly shortNames: readonly string[]
@@ -98,7 +98,7 @@ export interface Kind<T = KubeObject> extends Resource<T> {
   /** The OpenAPI definition name, such as `io.k8s.api.core.v1.Pod`. It is the key into `meta/schema.ts`. */
   readonly definition: string
   /** For custom resources, the CRD's schema. It replaces the entry in the schema table. */
-  readonly schema?: Schema
+  readonly schema?: CrdSchema
   /** Changes whenever `schema` may have changed. */
   readonly schemaRevision?: string
   /** The key prefix under `/registry/`, as upstream: "pods", "services/specs", "minions"… */
@@ -174,7 +174,7 @@ export interface Kind<T = KubeObject> extends Resource<T> {
     features: Features,
     onCost?: CostListener,
   ) => readonly FieldError[]
-  readonly columns: readonly Column<T>[]
+  readonly columns: readonly TableColumn<T>[]
   /** Getters for the supported field selectors, other than metadata.name and metadata.namespace. */
   readonly selectableFields: Readonly<Record<string, (object: T) => string>>
 }

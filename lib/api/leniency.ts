@@ -2,9 +2,9 @@
  * Lets a lenient component accept, with warnings, what earlier releases of Skedia accepted. See
  * `features.ts`.
  */
-import { type Features, isServed, oldestVersion, resolveFeatures } from './features.ts'
+import { type Features, isKindServed, oldestVersion, resolveFeatures } from './features.ts'
 import type { Resource } from './kind.ts'
-import type { Problems } from './meta/field-checks.ts'
+import type { FieldErrors } from './meta/field-checks.ts'
 import type { FieldError } from './meta/field-error.ts'
 
 const featuresOf030 = resolveFeatures({
@@ -18,13 +18,13 @@ const featuresOf030 = resolveFeatures({
  * again with the features of Skedia 0.3.0, and turns them into warnings if that release would have accepted
  * the object.
  */
-export function judge(
+export function refusingErrors(
   features: Features,
   { kind, warnings }: { readonly kind: Resource<unknown>; readonly warnings: string[] },
-  validate: (features: Features) => Problems,
-): Problems {
+  validate: (features: Features) => FieldErrors,
+): FieldErrors {
   const problems = untolerated(features, warnings, validate(features))
-  if (problems.length === 0 || !features.isLenient || !isServed(featuresOf030, kind)) return problems
+  if (problems.length === 0 || !features.isLenient || !isKindServed(featuresOf030, kind)) return problems
   if (validate(featuresOf030).some(({ isTolerable }) => !isTolerable)) return problems
   warnings.push(...problems.map((problem) => warningOf(features, problem)))
   return []
@@ -33,7 +33,7 @@ export function judge(
 /**
  * On a lenient cluster, turns the problems that are marked as tolerable into warnings. Returns the others.
  */
-export function untolerated(features: Features, warnings: string[], problems: Problems): Problems {
+export function untolerated(features: Features, warnings: string[], problems: FieldErrors): FieldErrors {
   if (!features.isLenient) return problems
   for (const problem of problems) if (problem.isTolerable) warnings.push(warningOf(features, problem))
   return problems.filter(({ isTolerable }) => !isTolerable)

@@ -6,7 +6,7 @@ import { isDefined } from '../platform/narrowing.ts'
 import { inKind, inPodSpecs, type KindFields } from './core/pod-paths.ts'
 import type { Features } from './features.ts'
 import type { KubeObject } from './kind.ts'
-import type { Problems } from './meta/field-checks.ts'
+import type { FieldErrors } from './meta/field-checks.ts'
 import { invalidValue } from './meta/field-error.ts'
 import { findFields } from './meta/field-pattern.ts'
 import { parseIpAddress, parseIpBlock } from './meta/ip-address.ts'
@@ -30,7 +30,7 @@ const addressFields: KindFields = [
   ),
 ]
 
-export function strictAddressProblems(object: KubeObject, features: Features): Problems {
+export function strictAddressProblems(object: KubeObject, features: Features): FieldErrors {
   if (!features.gates.StrictIPCIDRValidation) return []
   return addressFields
     .filter(([kind]) => kind === object.kind)

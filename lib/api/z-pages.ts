@@ -1,7 +1,7 @@
 /** A component's `/statusz` and `/flagz` (KEP-4827, KEP-4828), as text or, on request, as JSON. */
 import { isDefined } from '../platform/narrowing.ts'
 import { type Features, gitVersionOf } from './features.ts'
-import { formatTime } from './meta/time.ts'
+import { formatApiTime } from './meta/time.ts'
 
 export interface ZPageSource {
   /** Such as `kube-apiserver`. */
@@ -27,7 +27,7 @@ export function createZPages({ component, features, args = [], paths, clock }: Z
   const startedMs = clock.wallMs()
   const { ComponentFlagz, ComponentStatusz } = features.gates
   const status = () => ({
-    startTime: formatTime(startedMs),
+    startTime: formatApiTime(startedMs),
     uptimeSeconds: Math.floor((clock.wallMs() - startedMs) / 1000),
     goVersion: 'none',
     binaryVersion: gitVersionOf(features.version).slice(1),

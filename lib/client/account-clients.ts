@@ -12,7 +12,7 @@ import { internalError, isAlreadyExists, isNotFound } from '../api/meta/status.t
 import type { Clock } from '../platform/clock.ts'
 import { deadlinesMs } from '../platform/timeouts/liveness.ts'
 import { untilAborted } from '../platform/async/signals.ts'
-import type { ApiClient, CallOptions, ClientPlatform, Fence } from './api-client.ts'
+import type { ComponentClient, CallOptions, ClientPlatform, Fence } from './api-client.ts'
 import { createApiClient } from './create-client.ts'
 import type { ServerPool } from './server-pool.ts'
 
@@ -22,14 +22,14 @@ const inFlightMax = 32
 
 export interface AccountClients {
   /** The client for a ServiceAccount, which is created if it does not exist. */
-  for(account: string): ApiClient
+  for(account: string): ComponentClient
   /** Aborts requests in flight. Idempotent. */
   close(): void
 }
 
 export interface AccountClientsOptions {
   /** A client that may create ServiceAccounts and tokens. */
-  readonly root: ApiClient
+  readonly root: ComponentClient
   /** The pool of `root`, so that the failure of an apiserver is detected once for all accounts. */
   readonly pool?: ServerPool
   readonly namespace: string
@@ -49,7 +49,7 @@ export function createAccountClients(
     connectTimeoutMs: deadlinesMs.handshake,
     prefersHttp2: true,
   })
-  const clients = new Map<string, ApiClient>()
+  const clients = new Map<string, ComponentClient>()
   return {
     for: (account) => {
       const known = clients.get(account)
@@ -85,12 +85,12 @@ interface PendingToken {
 
 class AccountToken {
   readonly #clock: Clock
-  readonly #root: ApiClient
+  readonly #root: ComponentClient
   readonly #account: { readonly namespace: string; readonly name: string }
   #known: { readonly text: string; readonly renewAtMs: number } | undefined
   #pending: PendingToken | undefined
 
-  constructor(clock: Clock, root: ApiClient, account: { namespace: string; name: string }) {
+  constructor(clock: Clock, root: ComponentClient, account: { namespace: string; name: string }) {
     this.#clock = clock
     this.#root = root
     this.#account = account

@@ -176,7 +176,7 @@ export interface RawResponse {
   readonly body: ByteSource
 }
 
-export interface ApiClient {
+export interface ComponentClient {
   /** `namespace` undefined: all namespaces, or cluster scope. */
   resource<T extends ApiObject>(resource: Resource<T>, namespace?: string): ResourceClient<T, Persisted<T>>
   /** GETs any path, with its query, and parses the JSON response. @throws ApiError, NetworkError */

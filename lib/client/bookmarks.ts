@@ -3,7 +3,7 @@ import { bookmarksPath, type BookmarksResponse } from '../api/bookmark-request.t
 import { trusted } from '../api/meta/json.ts'
 import { ApiError } from '../api/meta/status.ts'
 import { coalesceReads } from './coalesced-reads.ts'
-import type { Transport } from './transport.ts'
+import type { ApiTransport } from './transport.ts'
 
 /** `WatchStream.requestBookmark` for the watch with this id. */
 export type RequestBookmark = (watchId: string) => Promise<number | undefined>
@@ -11,7 +11,7 @@ export type RequestBookmark = (watchId: string) => Promise<number | undefined>
 /** Keeps the URL short. A controller-manager has a watch for each CRD. */
 const watchesPerRequestMax = 200
 
-export function bookmarkRequester(transport: Transport): RequestBookmark {
+export function bookmarkRequester(transport: ApiTransport): RequestBookmark {
   const wanted = new Set<string>()
   const request = coalesceReads<void, ReadonlyMap<string, number>>(async () => {
     const ids = [...wanted]
@@ -29,7 +29,7 @@ export function bookmarkRequester(transport: Transport): RequestBookmark {
   }
 }
 
-async function send(transport: Transport, ids: readonly string[]): Promise<BookmarksResponse> {
+async function send(transport: ApiTransport, ids: readonly string[]): Promise<BookmarksResponse> {
   try {
     return trusted(await transport.json({ method: 'GET', path: `${bookmarksPath}?watches=${ids.join()}` }))
   } catch (error) {

@@ -1,11 +1,11 @@
 /** Builds the client that `api-client.ts` describes. */
-import type { ApiClient, ApiClientConfig, ClientPlatform } from './api-client.ts'
+import type { ComponentClient, ApiClientConfig, ClientPlatform } from './api-client.ts'
 import { bookmarkRequester } from './bookmarks.ts'
 import { resourceClient } from './resource-client.ts'
 import type { ServerPool } from './server-pool.ts'
-import { Transport } from './transport.ts'
+import { ApiTransport } from './transport.ts'
 
-export interface PooledApiClient extends ApiClient {
+export interface PooledApiClient extends ComponentClient {
   readonly pool: ServerPool
 }
 
@@ -15,7 +15,7 @@ export function createApiClient(
   config: ApiClientConfig,
   pool?: ServerPool,
 ): PooledApiClient {
-  const transport = new Transport(platform, config, pool)
+  const transport = new ApiTransport(platform, config, pool)
   const requestBookmark = bookmarkRequester(transport)
   return {
     pool: transport.pool,

@@ -12,9 +12,9 @@ import { toHex } from '../platform/encoding/hex.ts'
 import type { HttpRequest, HttpResponse } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
 import { stretched } from '../platform/timeouts/slowdown.ts'
-import type { ApiClient } from './api-client.ts'
+import type { ComponentClient } from './api-client.ts'
 
-export type AccessAttributes = Pick<SubjectAccessReviewSpec, 'resourceAttributes' | 'nonResourceAttributes'>
+export type ReviewAttributes = Pick<SubjectAccessReviewSpec, 'resourceAttributes' | 'nonResourceAttributes'>
 
 type AuthPlatform = Pick<Platform, 'clock' | 'crypto' | 'log'>
 type AuthRequest = Pick<HttpRequest, 'headers' | 'peer' | 'signal'>
@@ -27,11 +27,11 @@ const cacheEntriesMax = 1024
 
 export class DelegatedAuth {
   readonly #platform: AuthPlatform
-  readonly #client: ApiClient
+  readonly #client: ComponentClient
   readonly #users: ReviewCache<UserInfo | undefined>
   readonly #decisions: ReviewCache<boolean>
 
-  constructor(platform: AuthPlatform, client: ApiClient) {
+  constructor(platform: AuthPlatform, client: ComponentClient) {
     this.#platform = platform
     this.#client = client
     this.#users = new ReviewCache(platform.clock, authenticatedTtlMs)
@@ -44,7 +44,7 @@ export class DelegatedAuth {
    */
   async check(
     request: AuthRequest,
-    permissions: readonly AccessAttributes[],
+    permissions: readonly ReviewAttributes[],
   ): Promise<HttpResponse | undefined> {
     try {
       const user = await this.#authenticate(request)
@@ -80,7 +80,7 @@ export class DelegatedAuth {
 
   #authorize(
     { username, ...identity }: UserInfo,
-    attributes: AccessAttributes,
+    attributes: ReviewAttributes,
     parent: AbortSignal,
   ): Promise<boolean> {
     const spec = { user: username, ...identity, ...attributes }
@@ -123,7 +123,7 @@ class ReviewCache<T> {
   }
 }
 
-function describe({ resourceAttributes: resource, nonResourceAttributes: url }: AccessAttributes): string {
+function describe({ resourceAttributes: resource, nonResourceAttributes: url }: ReviewAttributes): string {
   if (resource === undefined) return `verb=${url?.verb}, path=${url?.path}`
   return `verb=${resource.verb}, resource=${resource.resource}, subresource=${resource.subresource}`
 }

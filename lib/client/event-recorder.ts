@@ -14,7 +14,7 @@ import { type Clock, formatTime, sleep } from '../platform/clock.ts'
 import { BoundedQueue } from '../platform/async/queue.ts'
 import type { Random } from '../platform/random.ts'
 import { TaskGroup } from '../platform/async/tasks.ts'
-import type { ApiClient, ApiObject, ClientPlatform, ResourceClient } from './api-client.ts'
+import type { ComponentClient, ApiObject, ClientPlatform, ResourceClient } from './api-client.ts'
 import { TokenBucket } from './token-bucket.ts'
 
 export interface EventRecorder {
@@ -47,7 +47,7 @@ const retryBaseMs = 500
 /** Creates a recorder, whose writer runs until `close`. */
 export function createEventRecorder(
   platform: Pick<ClientPlatform, 'clock' | 'random' | 'log'>,
-  client: ApiClient,
+  client: ComponentClient,
   source: EventSourceOptions,
 ): EventRecorder {
   const queue = new BoundedQueue<Event>(eventQueueLengthMax)
@@ -129,7 +129,7 @@ async function writeEvent(
   context: {
     platform: Pick<ClientPlatform, 'clock' | 'log'>
     random: Random
-    client: ApiClient
+    client: ComponentClient
     correlator: EventCorrelator
     signal: AbortSignal
   },

@@ -5,7 +5,7 @@ export {
   createAccountClients,
 } from './account-clients.ts'
 export {
-  type ApiClient,
+  type ComponentClient,
   type ApiClientConfig,
   type ApiObject,
   type CallOptions,
@@ -26,7 +26,7 @@ export {
 } from './api-client.ts'
 export { coalesceReads } from './coalesced-reads.ts'
 export { createApiClient, type PooledApiClient } from './create-client.ts'
-export { type AccessAttributes, DelegatedAuth } from './delegated-auth.ts'
+export { type ReviewAttributes, DelegatedAuth } from './delegated-auth.ts'
 export {
   createEventRecorder,
   type EventRecorder,

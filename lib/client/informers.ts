@@ -4,7 +4,7 @@
 import type { Resource } from '../api/kind.ts'
 import type { Persisted } from '../api/persisted.ts'
 import type { TaskGroup } from '../platform/async/tasks.ts'
-import type { ApiClient, ApiObject, ClientPlatform, CollectionOptions } from './api-client.ts'
+import type { ComponentClient, ApiObject, ClientPlatform, CollectionOptions } from './api-client.ts'
 import {
   type CacheSource,
   type InformerGroup,
@@ -57,7 +57,7 @@ export type Syncing = Pick<SharedInformer<unknown>, 'hasSynced'>
 /** Creates informers whose reflectors run in `tasks` until it closes. */
 export function createInformers(
   platform: Pick<ClientPlatform, 'clock' | 'random' | 'log'>,
-  client: ApiClient,
+  client: ComponentClient,
   tasks: TaskGroup,
 ): Informers {
   const byName = new Map<
@@ -125,7 +125,11 @@ export function createInformers(
   }
 }
 
-function discoveredInformer(group: InformerGroup, client: ApiClient, first: Resource): DiscoveredInformer {
+function discoveredInformer(
+  group: InformerGroup,
+  client: ComponentClient,
+  first: Resource,
+): DiscoveredInformer {
   const selectors = { isMetadataOnly: true }
   const sourceOf = (resource: Resource, isAggregated: boolean): CacheSource<Persisted<ApiObject>> => ({
     name: scopeName(resource, selectors),

@@ -3,7 +3,7 @@ import { configMaps } from '../api/core/config-map.ts'
 import { forbidden, pageNotFound } from '../api/meta/status.ts'
 import { TaskGroup } from '../platform/async/tasks.ts'
 import { createInformers } from './informers.ts'
-import { type ApiBackend, clientOf } from './model/api-backend.ts'
+import { type ApiBackend, clientOfBackend } from './model/api-backend.ts'
 import { emptyClient } from './model/discovery.ts'
 import { TestWorld } from './testing/world.ts'
 import { sleep } from '../platform/clock.ts'
@@ -33,7 +33,7 @@ function setup() {
     },
   }
   const tasks = new TaskGroup((error) => platform.fatal(error))
-  const client = clientOf(slow, () => ({ author: 'user', process: 'test' }), emptyClient)
+  const client = clientOfBackend(slow, () => ({ author: 'user', process: 'test' }), emptyClient)
   const informers = createInformers(platform, client, tasks)
   const informer = informers.for(configMaps)
   informers.start()

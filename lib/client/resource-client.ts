@@ -19,9 +19,9 @@ import type {
   WriteOptions,
 } from './api-client.ts'
 import type { RequestBookmark } from './bookmarks.ts'
-import type { Transport } from './transport.ts'
+import type { ApiTransport } from './transport.ts'
 import { trusted } from '../api/meta/json.ts'
-import { watchGraceMs, watchStream } from './watch-stream.ts'
+import { watchGraceMs, openWatchStream } from './watch-stream.ts'
 
 const patchTypes = {
   json: 'application/json-patch+json',
@@ -102,19 +102,22 @@ function withType<T extends ApiObject>(resource: Resource<unknown>, object: T): 
 }
 
 /** The server validates what it stores, so its responses are not checked again. */
-function request<Response>(transport: Transport, call: Parameters<Transport['json']>[0]): Promise<Response> {
+function request<Response>(
+  transport: ApiTransport,
+  call: Parameters<ApiTransport['json']>[0],
+): Promise<Response> {
   return trusted(transport.json(call))
 }
 
 async function requestObject<T extends ApiObject>(
-  transport: Transport,
-  call: Parameters<Transport['json']>[0],
+  transport: ApiTransport,
+  call: Parameters<ApiTransport['json']>[0],
 ): Promise<Persisted<T>> {
   return withSpecAndStatus(await request<Persisted<T>>(transport, call))
 }
 
 async function listPage<T extends ApiObject>(
-  transport: Transport,
+  transport: ApiTransport,
   resource: Resource<T>,
   namespace: string | undefined,
   options: ListOptions,
@@ -144,7 +147,7 @@ async function listPage<T extends ApiObject>(
 }
 
 async function openWatch<T extends ApiObject>(
-  transport: Transport,
+  transport: ApiTransport,
   resource: Resource<T>,
   namespace: string | undefined,
   options: WatchOptions,
@@ -178,7 +181,7 @@ async function openWatch<T extends ApiObject>(
       options.signal?.removeEventListener('abort', onAbort)
       throw error
     })
-  const events = watchStream<Persisted<T>>({
+  const events = openWatchStream<Persisted<T>>({
     stream: {
       body: stream.body,
       close: () => {
@@ -204,7 +207,7 @@ async function openWatch<T extends ApiObject>(
 
 /** The client of one resource. See `ResourceClient`. */
 export function resourceClient<T extends ApiObject>(
-  transport: Transport,
+  transport: ApiTransport,
   resource: Resource<T>,
   namespace: string | undefined,
   requestBookmark: RequestBookmark,
@@ -268,7 +271,7 @@ export function resourceClient<T extends ApiObject>(
 }
 
 async function sendPatch<T extends ApiObject>(
-  transport: Transport,
+  transport: ApiTransport,
   target: string,
   patch: unknown,
   options: PatchOptions,

@@ -66,7 +66,7 @@ export interface TransportStream {
   close(): void
 }
 
-export class Transport {
+export class ApiTransport {
   readonly platform: ClientPlatform
   readonly pool: ServerPool
   /** The clock for the timeouts that the caller has not chosen. */

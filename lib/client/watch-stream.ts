@@ -112,7 +112,7 @@ function notAnEvent(line: string): ApiError {
 }
 
 /** Reads events from an open stream, and fails after `deadlineMs`. */
-export function watchStream<T>(options: {
+export function openWatchStream<T>(options: {
   stream: TransportStream
   /** Aborts when the server fails or the caller cancels. */
   controller: AbortController

@@ -13,7 +13,13 @@
 import type { Clock, Timer } from '../platform/clock.ts'
 import { sometimes } from '../platform/instrumentation/coverage.ts'
 import { backoffMs } from '../platform/timeouts/liveness.ts'
-import { type Counter, type Gauge, type Histogram, type Metrics, silentMetrics } from '../platform/metrics.ts'
+import {
+  type MetricCounter,
+  type Gauge,
+  type Histogram,
+  type Metrics,
+  silentMetrics,
+} from '../platform/metrics.ts'
 import type { Timeline } from '../platform/instrumentation/timeline.ts'
 
 /** The delay of a key's first retry, as in client-go. */
@@ -35,8 +41,8 @@ const durationBuckets = [0.00001, 0.0001, 0.001, 0.01, 0.1, 1, 10]
 interface Instruments {
   readonly timeline: Timeline
   readonly depth: Gauge
-  readonly adds: Counter
-  readonly retries: Counter
+  readonly adds: MetricCounter
+  readonly retries: MetricCounter
   readonly waiting: Histogram
   readonly working: Histogram
   readonly unfinished: Gauge

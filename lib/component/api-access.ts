@@ -82,11 +82,11 @@ export async function apiClientFrom(
   flags: ApiAccessFlags,
   userAgent: string,
 ): Promise<PooledApiClient> {
-  return clientOf(platform, await readApiAccess(platform.files, flags), userAgent)
+  return clientFromSettings(platform, await readApiAccess(platform.files, flags), userAgent)
 }
 
 /** Creates a client from settings that have already been read. */
-export function clientOf(
+export function clientFromSettings(
   platform: Platform,
   { servers, localServer, context, rateLimit }: ApiAccess,
   userAgent: string,

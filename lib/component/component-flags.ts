@@ -101,7 +101,7 @@ export function invalidFlag(flag: string, found: string): CliError {
 }
 
 /** Calls `read` and wraps any error in a CliError that names the flag. */
-export function parsed<T>(flag: string, read: () => T): T {
+export function parseFlagValue<T>(flag: string, read: () => T): T {
   try {
     return read()
   } catch (error) {

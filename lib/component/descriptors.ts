@@ -4,7 +4,7 @@
  */
 import { codeOf } from '../platform/assert.ts'
 import type { Platform } from '../platform/platform.ts'
-import type { Problem } from './problem.ts'
+import type { ReportedProblem } from './problem.ts'
 
 export function canOpenFiles({ files }: Pick<Platform, 'files'>): boolean {
   try {
@@ -15,7 +15,10 @@ export function canOpenFiles({ files }: Pick<Platform, 'files'>): boolean {
   }
 }
 
-export function descriptorProblems(platform: Pick<Platform, 'files'>, name: string): readonly Problem[] {
+export function descriptorProblems(
+  platform: Pick<Platform, 'files'>,
+  name: string,
+): readonly ReportedProblem[] {
   if (canOpenFiles(platform)) return []
   const fixes = [{ command: `skedia kill ${name} --no-measure` }, { command: `skedia start ${name}` }]
   return [

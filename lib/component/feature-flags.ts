@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import {
   type Features,
   isKubernetesVersion,
-  type KubernetesVersion,
+  type SupportedVersion,
   kubernetesVersions,
   latestVersion,
   resolveFeatures,
@@ -16,7 +16,7 @@ import { parseBoolean } from './component-flags.ts'
 export type { Switches }
 
 export interface FeatureFlags {
-  readonly emulatedVersion?: KubernetesVersion
+  readonly emulatedVersion?: SupportedVersion
   readonly lenient?: boolean
   readonly featureGates?: Switches
 }
@@ -39,7 +39,7 @@ export function addVersionFlags(command: Command, flag = '--kubernetes-version')
 }
 
 /** @throws CliError if a gate cannot be set in this release, or in Skedia */
-export function featuresOf({ emulatedVersion, lenient, featureGates }: FeatureFlags): Features {
+export function featuresOfFlags({ emulatedVersion, lenient, featureGates }: FeatureFlags): Features {
   try {
     return resolveFeatures({ version: emulatedVersion, isLenient: lenient, gates: featureGates })
   } catch (cause) {
@@ -48,13 +48,13 @@ export function featuresOf({ emulatedVersion, lenient, featureGates }: FeatureFl
   }
 }
 
-export function parseKubernetesVersion(text: string): KubernetesVersion {
+export function parseKubernetesVersion(text: string): SupportedVersion {
   const version = text.replace(/^(kube=|v)/, '').replace(/^(\d+\.\d+)\.\d+$/, '$1')
   if (isKubernetesVersion(version)) return version
   throw new InvalidArgumentError(`expected one of ${kubernetesVersions.join(', ')}.`)
 }
 
-/** Checks only the syntax. `featuresOf` checks the names, which depend on the release. */
+/** Checks only the syntax. `featuresOfFlags` checks the names, which depend on the release. */
 export function parseFeatureGates(text: string, before?: Switches): Switches {
   const pairs = text
     .split(',')

@@ -8,7 +8,7 @@ import type { Metrics } from '../platform/metrics.ts'
 import type { Address, HttpRequest, HttpResponse, Listener, Network } from '../platform/network.ts'
 import { machineMs } from '../platform/node/clock.ts'
 import type { Timeline, TimelineEvents } from '../platform/instrumentation/timeline.ts'
-import type { Problem } from './problem.ts'
+import type { ReportedProblem } from './problem.ts'
 import { readText } from '../platform/connections/http-text.ts'
 import { jsonResponse, metricsResponse, textResponse } from '../platform/connections/http-responses.ts'
 
@@ -29,7 +29,7 @@ export interface HealthSource {
   isLeading(): boolean | undefined
   /** More fields for `/status`. */
   detail(): unknown
-  problems?(): readonly Problem[] | undefined
+  problems?(): readonly ReportedProblem[] | undefined
   /** `POST /<action>`; the map's keys are the actions' names. */
   readonly actions: ReadonlyMap<string, HealthAction>
   /** Required for actions. Undefined disables them. */
@@ -44,7 +44,7 @@ export interface HealthStatus {
   readonly ready: boolean
   readonly leading?: boolean | undefined
   readonly detail?: unknown
-  readonly problems?: readonly Problem[] | undefined
+  readonly problems?: readonly ReportedProblem[] | undefined
 }
 
 /** Serves until the listener is closed. @throws NetworkError EADDRINUSE */

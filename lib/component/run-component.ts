@@ -3,7 +3,7 @@ import type { SimulatedPodFaults } from '../platform/simulated-pod-faults.ts'
 import { CliError, type ErrorCode } from './cli-error.ts'
 import { fullDiskFixes, readOnlyDiskFix } from './disk-fixes.ts'
 import { listenHealth, listenMetrics, type HealthSource } from './health-server.ts'
-import type { Problem } from './problem.ts'
+import type { ReportedProblem } from './problem.ts'
 import { codeOf, messageOf } from '../platform/assert.ts'
 import { FilesError } from '../platform/files.ts'
 import { type Listener, NetworkError, type Network } from '../platform/network.ts'
@@ -25,7 +25,7 @@ export interface RunningComponent extends Component, Pick<HealthSource, 'probe'>
   /** Extra fields for `/status`. */
   detail?(): unknown
   /** Shown by `skedia status` and the dashboard. */
-  problems?(): readonly Problem[]
+  problems?(): readonly ReportedProblem[]
   /** Set for a kubelet whose pods are simulated. */
   readonly podFaults?: SimulatedPodFaults | undefined
 }
@@ -71,7 +71,7 @@ export async function runComponent(given: ComponentPlatform, run: ComponentRun):
     await closeInTime(platform, component)
     if (ended) throw ended
   } catch (error) {
-    const shown = startError(run.name, error)
+    const shown = componentStartError(run.name, error)
     // The supervisor reads `causeCode` to tell whether a member has lost its data.
     platform.log.error(shown.message, {
       found: shown.found,
@@ -154,7 +154,7 @@ async function openHealth(
         readFlagFile(platform.files, '--profiling-token-file', profilingTokenFile).trim(),
     })
   } catch (error) {
-    throw startError(run.name, error)
+    throw componentStartError(run.name, error)
   }
 }
 
@@ -162,7 +162,7 @@ function problemsOf(
   platform: Platform,
   name: string,
   component: RunningComponent | undefined,
-): readonly Problem[] {
+): readonly ReportedProblem[] {
   const stall = component?.stall?.()
   const others = [...(component?.problems?.() ?? []), ...descriptorProblems(platform, name)]
   if (stall === undefined) return others
@@ -182,7 +182,7 @@ async function closeInTime(platform: Platform, component: Component): Promise<vo
 }
 
 /** Converts a startup failure into a CliError with suggested fixes. */
-export function startError(name: string, error: unknown): CliError {
+export function componentStartError(name: string, error: unknown): CliError {
   if (error instanceof CliError) return error
   const found = messageOf(error)
   const { code, fixes } = diagnose(error)

@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from 'commander'
 import { commonKinds, prereleaseKinds, servedKinds } from '../api/catalog.ts'
 import { invalidFlag } from './component-flags.ts'
-import { type FeatureFlags, featuresOf, parseFeatureGates, type Switches } from './feature-flags.ts'
+import { type FeatureFlags, featuresOfFlags, parseFeatureGates, type Switches } from './feature-flags.ts'
 
 export function parseRuntimeConfig(text: string, before?: Switches): Switches {
   const { 'api/all': all, ...named } = parseFeatureGates(text, before)
@@ -27,7 +27,7 @@ export function unservedVersionsOf(
   flags: FeatureFlags & { readonly runtimeConfig?: Switches },
 ): readonly string[] {
   const { runtimeConfig = {} } = flags
-  const served = servedKinds(featuresOf(flags), runtimeConfig).map(
+  const served = servedKinds(featuresOfFlags(flags), runtimeConfig).map(
     ({ group, version, resource }) => `${group}/${version}/${resource}/`,
   )
   return Object.keys(runtimeConfig).filter(
@@ -39,7 +39,7 @@ export function unservedVersionsOf(
 /** @throws CliError if an API is enabled without its feature gate, since its objects would have no effect */
 export function runtimeConfigOf(flags: FeatureFlags & { readonly runtimeConfig?: Switches }): Switches {
   const { runtimeConfig = {}, featureGates = {} } = flags
-  const { gates, isLenient } = featuresOf(flags)
+  const { gates, isLenient } = featuresOfFlags(flags)
   for (const { group, version, gate } of prereleaseKinds)
     if (gate && runtimeConfig[`${group}/${version}`] && !gates[gate])
       throw invalidFlag('--runtime-config', `${group}/${version} needs --feature-gates=${gate}=true`)

@@ -16,9 +16,12 @@ export const undoActions = {
 
 export type FaultAction = keyof typeof undoActions
 /** `reconnect` ends only a `cut`, whereas `heal` also ends the target's partitions and impairments. */
-export type Action = FaultAction | (typeof undoActions)[FaultAction] | 'reconnect'
+export type ProcessAction = FaultAction | (typeof undoActions)[FaultAction] | 'reconnect'
 
-export const actions = [...new Set(Object.entries(undoActions).flat()), 'reconnect'] as readonly Action[] // unsafe: a literal
+export const actions = [
+  ...new Set(Object.entries(undoActions).flat()),
+  'reconnect',
+] as readonly ProcessAction[] // unsafe: a literal
 
 /** `cut` is the released spelling of `isolate`. */
 export const effectsOfActions = {
@@ -33,12 +36,12 @@ export function isFaultAction(action: string): action is FaultAction {
   return action in undoActions
 }
 
-export interface Actor {
-  act(action: Action, process: string): Promise<unknown>
+export interface FaultActor {
+  act(action: ProcessAction, process: string): Promise<unknown>
 }
 
 /** Undefined if no action has the fault's effect. */
-export function injectByAction(actor: Actor, fault: UntimedFault): Promise<Undo> | undefined {
+export function injectByAction(actor: FaultActor, fault: UntimedFault): Promise<Undo> | undefined {
   const action = actionOf(fault)
   const undo = (begun: FaultAction) => async () => {
     await actor.act(undoActions[begun], fault.target)

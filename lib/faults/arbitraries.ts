@@ -14,7 +14,7 @@ import {
   faultKinds,
   fieldsOfKind,
   isAppliedBy,
-  type Parameter,
+  type FaultParameter,
   type ProcessOrRole,
   type Schedule,
   type Trigger,
@@ -230,7 +230,7 @@ function effectsOf(
   kind: FaultKind,
   { members, apiservers = [] }: Pick<ScheduleOptions, 'members' | 'apiservers'>,
 ): fc.Arbitrary<FaultEffect> {
-  const valuesOf = (name: string, { samples }: Parameter<unknown>): fc.Arbitrary<unknown> => {
+  const valuesOf = (name: string, { samples }: FaultParameter<unknown>): fc.Arbitrary<unknown> => {
     // The values of `size` and `to` depend on the cluster.
     if (name === 'size') return fc.integer({ min: 1, max: Math.max(1, Math.floor(members.length / 2)) })
     return fc.constantFrom(...samples, ...(name === 'to' ? [...members, ...apiservers] : []))

@@ -6,12 +6,12 @@ import { type FaultTarget, parseTarget, processKindOf } from './active/fault-tar
 import type { Witness, WitnessReport } from './witness.ts'
 
 /**
- * A process name (`m2`, `a1`), one of `roles`, which is resolved when the fault begins, or a machine, node,
- * pod or volume as in `active/fault-target.ts`.
+ * A process name (`m2`, `a1`), one of `targetRoles`, which is resolved when the fault begins, or a machine,
+ * node, pod or volume as in `active/fault-target.ts`.
  */
 export type ProcessOrRole = string
 
-export const roles: readonly ProcessOrRole[] = [
+export const targetRoles: readonly ProcessOrRole[] = [
   // Members of the store.
   'leader',
   'follower',
@@ -50,34 +50,34 @@ export const triggers = {
 export type Trigger = keyof typeof triggers
 
 /** A field of a fault. `samples` are the values that generated schedules use. */
-export interface Parameter<T> {
+export interface FaultParameter<T> {
   readonly samples: readonly T[]
   /** Completes "must be …". */
   readonly expected: string
   readonly accepts: (value: unknown) => boolean
 }
 
-export function choice<const T>(samples: readonly T[]): Parameter<T> {
+export function choiceParameter<const T>(samples: readonly T[]): FaultParameter<T> {
   const expected = `one of ${[...new Set(samples)].join(', ')}`
   return { samples, expected, accepts: (value) => samples.some((sample) => sample === value) }
 }
 
-export function wholeNumber(min: number, max: number, samples: readonly number[]): Parameter<number> {
+export function wholeNumber(min: number, max: number, samples: readonly number[]): FaultParameter<number> {
   const accepts = (value: unknown) => Number.isInteger(value) && Number(value) >= min && Number(value) <= max
   return { samples, expected: `a whole number from ${min} to ${max}`, accepts }
 }
 
-export const processOrRole: Parameter<ProcessOrRole> = {
+export const processOrRole: FaultParameter<ProcessOrRole> = {
   samples: ['leader'],
-  expected: `a process such as m1, node/NAME, pod/NAME, pvc/NAME, or one of ${roles.join(', ')}`,
+  expected: `a process such as m1, node/NAME, pod/NAME, pvc/NAME, or one of ${targetRoles.join(', ')}`,
   accepts: (value) =>
     typeof value === 'string' &&
     (processKindOf(value) !== undefined ||
       ['node', 'pod', 'volume'].includes(parseTarget(value).kind) ||
-      [...roles, 'supervisor', 'machine'].includes(value)),
+      [...targetRoles, 'supervisor', 'machine'].includes(value)),
 }
 
-function group(...samples: readonly (readonly string[])[]): Parameter<readonly string[]> {
+function group(...samples: readonly (readonly string[])[]): FaultParameter<readonly string[]> {
   const isName = (name: unknown) => name === 'rest' || name === 'api' || processOrRole.accepts(name)
   const accepts = (value: unknown) => Array.isArray(value) && value.every(isName)
   return { samples, expected: 'a list of targets, which may include rest and api', accepts }
@@ -91,7 +91,7 @@ const rotationSteps = Array.from({ length: 42 }, (_, at) => at + 1)
 const clockStepsMs = [20_000, -20_000, 2 * hourMs, -2 * hourMs, 300 * dayMs, 800 * dayMs, -800 * dayMs]
 
 /** A name that is listed twice is generated twice as often. */
-export const operationNames = (
+export const faultOperationNames = (
   [
     [4, ['add member', 'remove member', 'replace member', 'lose majority', 'recover needlessly', 'restore']],
     [4, ['kill recovery', 'restore twice']],
@@ -103,7 +103,7 @@ export const operationNames = (
 /**
  * The code that applies faults. Each driver must implement the kinds that list it, and refuses all others.
  */
-export type Driver =
+export type FaultDriverName =
   /** A cluster whose pods are real containers: `active/wanted-state.ts` and `cluster/network/`. */
   | 'real-pods'
   /** A cluster whose pods are simulated, in memory or under a supervisor: `active/pods.ts`. */
@@ -127,16 +127,16 @@ export type Driver =
 type Harm = 'crash' | 'power-loss' | 'freeze' | 'partition' | 'bad-network' | 'other'
 
 type KindRow = {
-  readonly fields?: Record<string, Parameter<unknown>>
+  readonly fields?: Record<string, FaultParameter<unknown>>
 } & ( // No run of a user's application can have these kinds, so they need no witness.
   | { readonly drivers: readonly ('simulation' | 'life')[]; readonly harm?: Harm; readonly witness?: Witness }
   | {
-      readonly drivers: readonly Exclude<Driver, 'real-pods' | 'simulated-pods'>[]
+      readonly drivers: readonly Exclude<FaultDriverName, 'real-pods' | 'simulated-pods'>[]
       readonly harm?: Harm
       readonly witness: Witness
     }
   | {
-      readonly drivers: readonly ['real-pods', ...Driver[]]
+      readonly drivers: readonly ['real-pods', ...FaultDriverName[]]
       readonly harm: Harm
       readonly witness: Witness
       /** The targets that a user can name. */
@@ -188,7 +188,7 @@ export const faultKinds = {
 
   /** Cuts the links between the target and everything else. */
   isolate: {
-    fields: { direction: choice(['both', 'both', 'inbound', 'outbound']) },
+    fields: { direction: choiceParameter(['both', 'both', 'inbound', 'outbound']) },
     drivers: ['real-pods', 'simulated-pods', 'fault-port', 'simulation', 'life'],
     harm: 'partition',
     witness: 'dropped-packets',
@@ -304,7 +304,10 @@ export const faultKinds = {
   'down-and-up': { drivers: ['life'] },
   /** `skedia rotate`, which is interrupted after `steps` of its steps. A default cluster has about forty. */
   rotate: {
-    fields: { by: choice(['nothing', 'kill', 'power-cut']), steps: wholeNumber(1, 1000, rotationSteps) },
+    fields: {
+      by: choiceParameter(['nothing', 'kill', 'power-cut']),
+      steps: wholeNumber(1, 1000, rotationSteps),
+    },
     drivers: ['life'],
   },
   /** The wall clock jumps and stays there. From 275 days on, that makes the certificates due for renewal. */
@@ -312,16 +315,16 @@ export const faultKinds = {
   'no-inodes': { drivers: ['life'] },
   'read-only-disk': { drivers: ['life'] },
   /** The disk of this directory of the cluster is not mounted after a reboot. */
-  'absent-disk': { fields: { directory: choice(['data', 'nodes']) }, drivers: ['life'] },
+  'absent-disk': { fields: { directory: choiceParameter(['data', 'nodes']) }, drivers: ['life'] },
   /** Secrets fill the store up to its quota. */
   'full-store': { drivers: ['life'] },
   /** The stopped cluster's directory is moved, or copied if `keepsOld` is set. */
-  'move-directory': { fields: { keepsOld: choice([false, true]) }, drivers: ['life'] },
+  'move-directory': { fields: { keepsOld: choiceParameter([false, true]) }, drivers: ['life'] },
   /** The directory of the target, a member or a node, is put back from an older copy. */
   'old-copy': { drivers: ['life'] },
   /** A webhook that fails closed has no pods, or a policy fails to evaluate. */
   'broken-admission': {
-    fields: { by: choice(['webhook', 'policy']), of: choice(['pods', 'everything']) },
+    fields: { by: choiceParameter(['webhook', 'policy']), of: choiceParameter(['pods', 'everything']) },
     drivers: ['life'],
   },
   /** Unknown to Skedia, a firewall blocks the connections from one member to another's peer port. */
@@ -338,11 +341,16 @@ export const faultKinds = {
   // These have no driver, because the one workload or test that draws each of them also carries it out.
   /** A command that the user types, whether or not it fits the state of its target. Nothing undoes it. */
   command: {
-    fields: { action: choice(['kill', 'pause', 'cut', 'power-off', 'start', 'resume', 'heal', 'heal-all']) },
+    fields: {
+      action: choiceParameter(['kill', 'pause', 'cut', 'power-off', 'start', 'resume', 'heal', 'heal-all']),
+    },
     drivers: [],
   },
   /** `seed` selects the operation's details, and the step at which another fault interrupts it. */
-  operation: { fields: { name: choice(operationNames), seed: wholeNumber(0, 2 ** 31, [0]) }, drivers: [] },
+  operation: {
+    fields: { name: choiceParameter(faultOperationNames), seed: wholeNumber(0, 2 ** 31, [0]) },
+    drivers: [],
+  },
   /** The process can open no file or socket. */
   'no-descriptors': { drivers: [] },
   /** Each write to a file, including a log, blocks its thread until the fault ends. */
@@ -352,12 +360,12 @@ export const faultKinds = {
 export type FaultKind = keyof typeof faultKinds
 
 /** The kinds that a driver must implement. */
-export type KindOf<D extends Driver> = {
+export type KindOf<D extends FaultDriverName> = {
   [Kind in FaultKind]: D extends (typeof faultKinds)[Kind]['drivers'][number] ? Kind : never
 }[FaultKind]
 
 type FieldsOf<Row> = Row extends { readonly fields: infer Fields }
-  ? { readonly [Name in keyof Fields]: Fields[Name] extends Parameter<infer T> ? T : never }
+  ? { readonly [Name in keyof Fields]: Fields[Name] extends FaultParameter<infer T> ? T : never }
   : unknown
 
 /** What a fault does, such as `{ kind: 'delay', delayMs: 40 }`. */
@@ -400,7 +408,7 @@ export interface Injection {
 /** A user or a newer release can name a kind that has no row. */
 const rows: ReadonlyMap<string, KindRow> = new Map(Object.entries(faultKinds))
 
-export function fieldsOfKind(kind: string): Record<string, Parameter<unknown>> {
+export function fieldsOfKind(kind: string): Record<string, FaultParameter<unknown>> {
   return rows.get(kind)?.fields ?? {}
 }
 
@@ -412,20 +420,23 @@ export function hasHarm(kind: string, ...harms: readonly Harm[]): boolean {
   return harms.some((harm) => harm === rows.get(kind)?.harm)
 }
 
-export function isAppliedBy<D extends Driver, F extends { readonly kind: string }>(
+export function isAppliedBy<D extends FaultDriverName, F extends { readonly kind: string }>(
   driver: D,
   fault: F,
 ): fault is F & { readonly kind: KindOf<D> } {
   return rows.get(fault.kind)?.drivers.some((one) => one === driver) ?? false
 }
 
-/** Fills in the defaults. Whatever is invalid stays as it is, for `flawOf` to report. */
+/** Fills in the defaults. Whatever is invalid stays as it is, for `faultFlawOf` to report. */
 export function completed(schedule: WrittenSchedule): Schedule {
   return schedule.map((fault) => (fault?.kind === 'isolate' ? { direction: 'both', ...fault } : fault))
 }
 
 /** Says what is wrong with a fault that a user has written. `more` are further fields that it needs. */
-export function flawOf(fault: UntimedFault, more?: Record<string, Parameter<unknown>>): string | undefined {
+export function faultFlawOf(
+  fault: UntimedFault,
+  more?: Record<string, FaultParameter<unknown>>,
+): string | undefined {
   if (!rows.has(fault?.kind)) return 'there is no such kind of fault'
   const fields = Object.entries({ ...fieldsOfKind(fault.kind), target: processOrRole, ...more })
   const flawed = fields.find(([name, { accepts }]) => !accepts(Reflect.get(fault, name)))

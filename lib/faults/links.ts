@@ -1,7 +1,7 @@
 /** The directed links that each network fault affects. The partition topologies are those of Jepsen. */
 import type { UntimedFault } from './fault.ts'
 
-export type Link = readonly [from: string, to: string]
+export type NetworkLink = readonly [from: string, to: string]
 
 export interface LinkScope {
   readonly members: readonly string[]
@@ -10,7 +10,7 @@ export interface LinkScope {
 }
 
 /** The fault must name processes, not roles. One without a topology affects all links of its target. */
-export function linksOf(fault: UntimedFault, { members, hosts }: LinkScope): readonly Link[] {
+export function linksOf(fault: UntimedFault, { members, hosts }: LinkScope): readonly NetworkLink[] {
   const { target } = fault
   const others = hosts.filter((host) => host !== target)
   const first = Math.max(0, members.indexOf(target))
@@ -39,9 +39,9 @@ export function linksOf(fault: UntimedFault, { members, hosts }: LinkScope): rea
   }
 }
 
-function between(left: readonly string[], right: readonly string[]): readonly Link[] {
+function between(left: readonly string[], right: readonly string[]): readonly NetworkLink[] {
   return left.flatMap((a) =>
-    right.flatMap((b): Link[] => [
+    right.flatMap((b): NetworkLink[] => [
       [a, b],
       [b, a],
     ]),

@@ -5,7 +5,7 @@
 import type { FaultEffect, ProcessOrRole, UntimedFault } from './fault.ts'
 
 /** The faults that together make one failure. */
-export type Failure = readonly UntimedFault[]
+export type CombinedFailure = readonly UntimedFault[]
 
 const members = ['leader', 'follower', 'other-follower']
 const apiservers = ['a1', 'a2']
@@ -21,7 +21,7 @@ const isolations = (['both', 'inbound', 'outbound'] as const).map(
   (direction): FaultEffect => ({ kind: 'isolate', direction }),
 )
 
-export const singleFailures: readonly Failure[] = [
+export const singleFailures: readonly CombinedFailure[] = [
   ...each(components, [...stops, ...isolations]),
   ...each(supervisors, stops),
   ...each(members, [{ kind: 'hung-disk' }, { kind: 'full-disk' }, { kind: 'disk-error' }]),
@@ -37,13 +37,16 @@ export const singleFailures: readonly Failure[] = [
   ]),
 ]
 
-function each(targets: readonly ProcessOrRole[], effects: readonly FaultEffect[]): readonly Failure[] {
+function each(
+  targets: readonly ProcessOrRole[],
+  effects: readonly FaultEffect[],
+): readonly CombinedFailure[] {
   return targets.flatMap((target) => effects.map((effect) => [{ ...effect, target }]))
 }
 
 /** The loss of the links from `one` to `others`, of the links back, and of both. */
-function linkFailures(one: ProcessOrRole, others: readonly ProcessOrRole[]): readonly Failure[] {
-  const out: Failure = others.map((to) => ({ kind: 'cut', target: one, to }))
-  const back: Failure = others.map((target) => ({ kind: 'cut', target, to: one }))
+function linkFailures(one: ProcessOrRole, others: readonly ProcessOrRole[]): readonly CombinedFailure[] {
+  const out: CombinedFailure = others.map((to) => ({ kind: 'cut', target: one, to }))
+  const back: CombinedFailure = others.map((target) => ({ kind: 'cut', target, to: one }))
   return [out, back, [...out, ...back]]
 }

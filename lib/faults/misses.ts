@@ -1,6 +1,6 @@
 /** Finds the faults of a schedule that hit nothing, so that a run does not claim to have tested them. */
 import { isDefined } from '../platform/narrowing.ts'
-import { describeFault, type Fault, type Injection, roles, type Schedule } from './fault.ts'
+import { describeFault, type Fault, type Injection, targetRoles, type Schedule } from './fault.ts'
 
 /** Something that a run was asked to do and did not do. */
 export interface Miss {
@@ -21,7 +21,7 @@ export function missesOf(
   const misses = schedule
     .map((fault): Miss | undefined => {
       const unknown = namesIn(fault).find(
-        (name) => !roles.includes(name) && processes?.includes(name) === false,
+        (name) => !targetRoles.includes(name) && processes?.includes(name) === false,
       )
       if (unknown !== undefined) {
         const message = `the faults that name ${unknown} hit nothing, because the processes are ${processes?.join(', ')}`

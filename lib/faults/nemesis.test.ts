@@ -3,7 +3,7 @@ import { sleep } from '../platform/clock.ts'
 import { SimWorld } from '../platform/sim/index.ts'
 import type { Fault } from './fault.ts'
 import { Nemesis } from './nemesis.ts'
-import { type Target, UnsupportedFault } from './target.ts'
+import { type InjectionTarget, UnsupportedFault } from './target.ts'
 
 /** The target can only kill and pause, and takes `undoMs` to end a fault. m1 leads until the first fault. */
 function setUp(undoMs = 0) {
@@ -11,7 +11,7 @@ function setUp(undoMs = 0) {
   const { clock } = world.startProcess({ name: 'test', machine: world.machine('test') }).platform
   const events: string[] = []
   const stop = new AbortController()
-  const target: Target = {
+  const target: InjectionTarget = {
     resolve: async (name) => (name === 'leader' ? [events.length === 0 ? 'm1' : 'm2'] : [name]),
     inject: async (fault) => {
       if (fault.kind !== 'kill' && fault.kind !== 'pause') throw new UnsupportedFault('the test', fault)

@@ -1,15 +1,16 @@
 /**
- * The runner of faults, named after Jepsen's. It resolves roles, injects faults into a `Target`, removes them
- * again and keeps a record. It uses only the clock that it is given, so it runs in virtual and in real time.
+ * The runner of faults, named after Jepsen's. It resolves roles, injects faults into a `InjectionTarget`,
+ * removes them again and keeps a record. It uses only the clock that it is given, so it runs in virtual and
+ * in real time.
  */
 import { type Clock, sleep } from '../platform/clock.ts'
 import type { Fault, Injection, Schedule, UntimedFault } from './fault.ts'
-import { type Target, type Undo, UnsupportedFault } from './target.ts'
+import { type InjectionTarget, type Undo, UnsupportedFault } from './target.ts'
 import { mergedReport } from './witness.ts'
 
 export interface NemesisOptions {
   readonly clock: Clock
-  readonly target: Target
+  readonly target: InjectionTarget
   /** Ends the active faults of a schedule, and skips the rest. */
   readonly signal?: AbortSignal
   /** Called when a fault begins and when it has ended, even if it hit no process. */

@@ -2,7 +2,7 @@
 import type { ProcessOrRole, Trigger, UntimedFault } from './fault.ts'
 import type { WitnessReport } from './witness.ts'
 
-export interface Target {
+export interface InjectionTarget {
   /** The processes that a name or role stands for at this moment. There may be none. */
   resolve(name: ProcessOrRole): Promise<readonly string[]>
   /**

@@ -1,10 +1,10 @@
 /** Resolves the targets that users name. The commands, the dashboard, the library and schedules share it. */
-import type { Action } from './actions.ts'
+import type { ProcessAction } from './actions.ts'
 import { parseTarget, processKindOf } from './active/fault-target.ts'
-import { roles } from './fault.ts'
+import { targetRoles } from './fault.ts'
 import { FaultRefused } from './refusal.ts'
 
-export interface Replica {
+export interface ComponentReplica {
   readonly name: string
   /** Such as `follower`, `down` or `paused`. */
   readonly state: string
@@ -14,7 +14,7 @@ export interface Replica {
 }
 
 export function isRole(target: string): boolean {
-  return target !== 'trigger' && roles.includes(target)
+  return target !== 'trigger' && targetRoles.includes(target)
 }
 
 /**
@@ -23,7 +23,7 @@ export function isRole(target: string): boolean {
  * @throws FaultRefused if no process has a role
  */
 export function resolveTargets(
-  replicas: readonly Replica[],
+  replicas: readonly ComponentReplica[],
   verb: string,
   targets: readonly string[],
 ): readonly string[] {
@@ -49,7 +49,7 @@ export function resolveTargets(
 }
 
 /** The processes that have a role at this moment, if any. Any other target stands for itself. */
-export function holdersOf(replicas: readonly Replica[], target: string): readonly string[] {
+export function holdersOf(replicas: readonly ComponentReplica[], target: string): readonly string[] {
   if (!isRole(target)) return [parseTarget(target).name]
   const own = replicasOf(replicas, target)
   const leading = own.filter(({ isLeading }) => isLeading)
@@ -65,14 +65,18 @@ export function holdersOf(replicas: readonly Replica[], target: string): readonl
   return (holders ?? others.slice(0, 1)).map(({ name }) => name)
 }
 
-function candidatesOf(replicas: readonly Replica[], verb: string, target: string): readonly string[] {
+function candidatesOf(
+  replicas: readonly ComponentReplica[],
+  verb: string,
+  target: string,
+): readonly string[] {
   const own = isRole(target) ? replicasOf(replicas, target) : []
   const faulty = own.filter((one) => (verb === 'heal' ? one.isCut : remedyOf(one) === verb))
   if (faulty.length === 0) return holdersOf(replicas, target)
   return faulty.slice(0, target.endsWith('s') ? undefined : 1).map(({ name }) => name)
 }
 
-function replicasOf(replicas: readonly Replica[], role: string): readonly Replica[] {
+function replicasOf(replicas: readonly ComponentReplica[], role: string): readonly ComponentReplica[] {
   const component = /apiserver|scheduler|controller-manager/.exec(role)?.[0] ?? 'store'
   const kinds: readonly unknown[] =
     role === 'lease-holders' ? ['controller-manager', 'scheduler'] : [component]
@@ -80,7 +84,7 @@ function replicasOf(replicas: readonly Replica[], role: string): readonly Replic
 }
 
 /** The action that ends a replica's fault, if it has one. */
-export function remedyOf({ state, isCut }: Replica): Action | undefined {
+export function remedyOf({ state, isCut }: ComponentReplica): ProcessAction | undefined {
   if (state === 'down') return 'start'
   if (state === 'paused') return 'resume'
   return isCut ? 'heal' : undefined

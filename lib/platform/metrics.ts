@@ -1,20 +1,20 @@
 /** The Prometheus metrics interface. Requesting a name twice returns the same instrument. */
 import { Timeline } from './instrumentation/timeline.ts'
 
-export type Labels = Readonly<Record<string, string>>
+export type MetricLabels = Readonly<Record<string, string>>
 
-export interface Counter {
-  add(value: number, labels?: Labels): void
+export interface MetricCounter {
+  add(value: number, labels?: MetricLabels): void
 }
 
 export interface Gauge {
-  set(value: number, labels?: Labels): void
+  set(value: number, labels?: MetricLabels): void
   /** Removes all series, so that those of deleted objects disappear. */
   clear(): void
 }
 
 export interface Histogram {
-  observe(value: number, labels?: Labels): void
+  observe(value: number, labels?: MetricLabels): void
 }
 
 export interface Instrument {
@@ -25,13 +25,13 @@ export interface Instrument {
 
 export interface Metrics {
   readonly timeline: Timeline
-  counter(instrument: Instrument): Counter
+  counter(instrument: Instrument): MetricCounter
   gauge(instrument: Instrument): Gauge
   histogram(instrument: Instrument & { readonly buckets: readonly number[] }): Histogram
   /** Runs `refresh` before each scrape. Returns a function that unregisters it. */
   collect(refresh: () => void): () => void
   /** Removes the matching series of all instruments. */
-  prune(isStale: (labels: Labels) => boolean): void
+  prune(isStale: (labels: MetricLabels) => boolean): void
   /** The text exposition format, version 0.0.4. */
   expose(): Promise<string>
   /** Creates a separate, empty registry with the same timeline. */

@@ -11,7 +11,7 @@ import type { Metrics } from './metrics.ts'
 import type { Network } from './network.ts'
 import type { Processes } from './processes.ts'
 import type { Random } from './random.ts'
-import type { Recorder } from './recorder.ts'
+import type { ElectionRecorder } from './recorder.ts'
 
 export interface Platform {
   readonly clock: Clock
@@ -24,7 +24,7 @@ export interface Platform {
   readonly log: Log
   readonly metrics: Metrics
   /** If set, elections are recorded for the player. */
-  readonly recorder?: Recorder | undefined
+  readonly recorder?: ElectionRecorder | undefined
   /** If set, Raft reports each of its steps to it, for a check against the specification. */
   readonly trace?: ((event: object) => void) | undefined
   /**

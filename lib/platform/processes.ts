@@ -76,7 +76,7 @@ export interface FoundProcess {
  * Whether the process is running, or is waiting for a CPU or a disk. A wait for a disk is `D` on Linux and
  * `U` on macOS.
  */
-export function isBusy(found: FoundProcess | undefined): boolean {
+export function isProcessBusy(found: FoundProcess | undefined): boolean {
   return ['R', 'D', 'U'].includes(found?.state ?? '')
 }
 

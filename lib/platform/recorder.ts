@@ -1,5 +1,5 @@
 /** Where a process records its elections. `lib/trace/events.ts` has the format. */
-export interface Recorder {
+export interface ElectionRecorder {
   /** Whether to record every step, which only a simulation can afford. */
   readonly isComplete: boolean
   /** A clock that all recorders of a cluster share, and that injected faults do not affect. */

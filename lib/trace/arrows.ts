@@ -3,11 +3,11 @@
  * wire, so equal content identifies them.
  */
 import { isDefined } from '../platform/narrowing.ts'
-import { isElectionMessage, type Message, type TraceEvent } from './events.ts'
-import { faultsOf, isWithin, type Trace } from './trace.ts'
+import { isElectionMessage, type TracedMessage, type TraceEvent } from './events.ts'
+import { faultsOf, isWithinSpan, type Trace } from './trace.ts'
 
 export interface Arrow {
-  readonly message: Message
+  readonly message: TracedMessage
   readonly sender: TraceEvent
   readonly receiver?: TraceEvent
   /** `unknown`: it was still in flight at the end, or its receiver was not recording. */
@@ -40,13 +40,13 @@ export function arrowsOf(trace: Trace): readonly Arrow[] {
         const earlier = equal.filter(({ sender }) => sender.atMs <= receiver.atMs)
         const arrow =
           earlier.findLast((each) => unmatched.has(each)) ??
-          (isWithin(trace.complete, receiver.atMs) ? earlier.at(-1) : undefined) ??
+          (isWithinSpan(trace.complete, receiver.atMs) ? earlier.at(-1) : undefined) ??
           equal.find((each) => unmatched.has(each) && each.sender.atMs <= receiver.atMs + skewMsMax)
         // An equal message that is missing from the record may be the one that arrived.
         if (
           arrow === undefined ||
           (receiver.atMs - arrow.sender.atMs > skewMsMax &&
-            !isWithin(trace.complete, arrow.sender.atMs) &&
+            !isWithinSpan(trace.complete, arrow.sender.atMs) &&
             equal.length > 1)
         )
           return undefined
@@ -62,7 +62,11 @@ export function arrowsOf(trace: Trace): readonly Arrow[] {
   ]
 }
 
-function keyOf(from: string, to: string, { type, term, index, count, isGranted, tag }: Message): string {
+function keyOf(
+  from: string,
+  to: string,
+  { type, term, index, count, isGranted, tag }: TracedMessage,
+): string {
   return [from, to, type, term, index, count, isGranted, tag].join()
 }
 
@@ -75,7 +79,7 @@ function lossTest(trace: Trace): (arrow: Arrow) => boolean {
   // The record of another host may be missing.
   const recording = new Set(events.map(({ process }) => process))
   return ({ sender: { atMs, process }, message: { peer, type } }) => {
-    if (isWithin(complete, atMs) && isWithin(complete, atMs + flightMsMax)) return true
+    if (isWithinSpan(complete, atMs) && isWithinSpan(complete, atMs + flightMsMax)) return true
     if (gaps.some((gap) => gap.process === peer && gap.atMs <= atMs && atMs <= gap.endMs)) return false
     const status = statuses.findLast((event) => event.process === peer && event.atMs <= atMs)?.status
     if (status === 'killed' || status === 'exited') return true
@@ -89,7 +93,7 @@ function lossTest(trace: Trace): (arrow: Arrow) => boolean {
     return faults.some(
       ({ targets, startMs, endMs = Infinity }) =>
         !complete &&
-        isWithin({ startMs, endMs }, atMs) &&
+        isWithinSpan({ startMs, endMs }, atMs) &&
         (targets.includes(peer) || targets.includes(process)),
     )
   }

@@ -1,10 +1,10 @@
 /** What each process believed: at one moment, and as periods for its lane. */
 import { isDefined } from '../platform/narrowing.ts'
-import type { MemberState, Origin, RaftTurn, TraceEvent } from './events.ts'
+import type { TracedMemberState, EventOrigin, RaftTurn, TraceEvent } from './events.ts'
 import { flightMsMax } from './failovers.ts'
-import type { Step } from './steps.ts'
-import { isWithin, type Span, type Trace } from './trace.ts'
-import { byName } from './wording.ts'
+import type { TraceStep } from './steps.ts'
+import { isWithinSpan, type TimeSpan, type Trace } from './trace.ts'
+import { byNaturalOrder } from './wording.ts'
 
 export interface Belief {
   readonly name: string
@@ -12,7 +12,7 @@ export interface Belief {
   readonly term?: number | undefined
   readonly commitIndex?: number | undefined
   /** Absent if the member was only polled. */
-  readonly state?: MemberState
+  readonly state?: TracedMemberState
   readonly recordedMs: number
   /** `down` or `paused`. */
   readonly absence?: string | undefined
@@ -22,7 +22,7 @@ export interface Belief {
   readonly isLogFromFollowers?: boolean
 }
 
-export interface Period extends Span {
+export interface Period extends TimeSpan {
   /** A Raft role, or a state such as `holder`, `down`, `ready` or `terminating`. */
   readonly role: string
   readonly term?: number | undefined
@@ -33,7 +33,7 @@ const absences: Readonly<Record<string, string>> = { killed: 'down', exited: 'do
 /** The state of each member just after a step. */
 export function beliefsAt(
   { events, complete }: Trace,
-  step: Pick<Step, 'atMs' | 'event'>,
+  step: Pick<TraceStep, 'atMs' | 'event'>,
 ): readonly Belief[] {
   const beliefs = new Map<string, Belief>()
   for (const event of events) {
@@ -57,7 +57,7 @@ export function beliefsAt(
   }
   const isCurrent = ({ recordedMs, state }: Belief): boolean =>
     recordedMs === step.atMs ||
-    (isWithin(complete, recordedMs) && isWithin(complete, step.atMs)) ||
+    (isWithinSpan(complete, recordedMs) && isWithinSpan(complete, step.atMs)) ||
     // A member records every change until it has committed an entry of its leader's term.
     (state !== undefined &&
       (!state.leader ||
@@ -71,16 +71,18 @@ export function beliefsAt(
     .filter(isDefined)
   return known
     .map((belief) =>
-      belief.isOld && !isWithin(complete, belief.recordedMs) ? withLogOfFollowers(belief, witnesses) : belief,
+      belief.isOld && !isWithinSpan(complete, belief.recordedMs)
+        ? withLogOfFollowers(belief, witnesses)
+        : belief,
     )
-    .sort((a, b) => byName(a.name, b.name))
+    .sort((a, b) => byNaturalOrder(a.name, b.name))
 }
 
 /**
  * A real member records nothing between elections. But only its leader changes its log, so if the leader has
  * been silent since `atMs`, the member's next recorded turn shows the log as it was then.
  */
-function withLogOfNextTurn(belief: Belief, turns: readonly (RaftTurn & Origin)[], atMs: number): Belief {
+function withLogOfNextTurn(belief: Belief, turns: readonly (RaftTurn & EventOrigin)[], atMs: number): Belief {
   const next = turns.find((turn) => turn.process === belief.name && turn.atMs > atMs)
   if (!belief.state || next?.silentMs === undefined || next.atMs - next.silentMs > atMs + flightMsMax)
     return belief
@@ -91,7 +93,7 @@ function withLogOfNextTurn(belief: Belief, turns: readonly (RaftTurn & Origin)[]
 }
 
 /** A leader has at least the entries of its term, and the commit index, that its followers have from it. */
-function withLogOfFollowers(belief: Belief, witnesses: readonly MemberState[]): Belief {
+function withLogOfFollowers(belief: Belief, witnesses: readonly TracedMemberState[]): Belief {
   const { state: own } = belief
   if (own?.role !== 'leader') return belief
   const states = [

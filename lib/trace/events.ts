@@ -5,20 +5,20 @@
 
 export type TraceEvent = (
   | RaftTurn
-  | Sample
+  | PollEvent
   | LeaseChange
-  | StatusChange
-  | ActiveFaults
-  | Measurement
+  | ProcessStatusEvent
+  | ActiveFaultsEvent
+  | MeasurementEvent
   | Gap
-  | PodState
-  | LogLine
+  | PodStatusEvent
+  | LogLineEvent
   | Note
-  | ObjectEvent
+  | ObjectChangeEvent
 ) &
-  Origin
+  EventOrigin
 
-export interface Origin {
+export interface EventOrigin {
   /** Unix time in a real cluster, and otherwise the time since the run began. */
   readonly atMs: number
   /** Its lane: a process, a pod such as `pod/db-0`, or an object such as `Service default/db`. */
@@ -33,11 +33,11 @@ export interface RaftTurn {
   readonly type: 'raft'
   /** Peers that do not know the member's name yet call it by this id. */
   readonly id: string
-  readonly received: readonly Message[]
-  readonly sent: readonly Message[]
+  readonly received: readonly TracedMessage[]
+  readonly sent: readonly TracedMessage[]
   /** Why its role, term or leader changed, as in `LeadershipChange`; `start` in its first turn. */
   readonly reasons: readonly string[]
-  readonly state: MemberState
+  readonly state: TracedMemberState
   /** The time since the last message from the leader that it followed before this turn. */
   readonly silentMs?: number | undefined
   /** The member may now serve reads at `index`. A leader names the peers that confirmed its leadership. */
@@ -46,7 +46,7 @@ export interface RaftTurn {
   readonly omitted?: number | undefined
 }
 
-export interface MemberState {
+export interface TracedMemberState {
   readonly role: string
   readonly term: number
   readonly vote?: string | undefined
@@ -67,7 +67,7 @@ export interface MemberState {
 }
 
 /** The sender and the receiver record the same fields, except for `peer`. */
-export interface Message {
+export interface TracedMessage {
   /** As in `raft/message.ts`, or `pre-vote` or `pre-vote-response`. */
   readonly type: string
   readonly peer: string
@@ -86,7 +86,7 @@ export interface Message {
 }
 
 /** A member's response to a poll. It stands in for the turns of etcd and of earlier releases. */
-export interface Sample {
+export interface PollEvent {
   readonly type: 'sample'
   readonly role: string
   readonly term?: number | undefined
@@ -112,19 +112,19 @@ export type LeaseStep =
   | { readonly step: 'working' | 'lost' | 'stopped' }
 
 /** Recorded for a process by whatever runs it. */
-export interface StatusChange {
+export interface ProcessStatusEvent {
   readonly type: 'status'
   readonly status: 'started' | 'killed' | 'exited' | 'paused' | 'resumed'
 }
 
 /** All the faults of machines, links, disks and clocks that a supervisor maintains from now on. */
-export interface ActiveFaults {
+export interface ActiveFaultsEvent {
   readonly type: 'faults'
   readonly active: readonly { readonly label: string; readonly targets: readonly string[] }[]
 }
 
 /** What `skedia kill`, `pause` or `cut` has measured. The time of the event is that of the fault. */
-export interface Measurement {
+export interface MeasurementEvent {
   readonly type: 'measurement'
   /** Such as `power-off n3`. */
   readonly fault: string
@@ -142,7 +142,7 @@ interface Gap {
 }
 
 /** A pod of an application, as the API reports it. */
-export interface PodState {
+export interface PodStatusEvent {
   readonly type: 'pod'
   /** As `kubectl get pods` prints it, or `Deleted`. */
   readonly status: string
@@ -154,7 +154,7 @@ export interface PodState {
 }
 
 /** A line that a container or a controller has printed. */
-export interface LogLine {
+export interface LogLineEvent {
   readonly type: 'log'
   readonly text: string
 }
@@ -168,7 +168,7 @@ interface Note {
 }
 
 /** One change of an API object. */
-export interface ObjectEvent {
+export interface ObjectChangeEvent {
   readonly type: 'object'
   /** `deletes` sets the deletionTimestamp, and `removes` takes the object out of the store. */
   readonly verb: 'creates' | 'updates' | 'deletes' | 'removes'
@@ -212,6 +212,6 @@ const electionMessages: ReadonlySet<string> = new Set([
 ])
 
 /** Undefined if the log has no such entry, or the record does not reach back to it. */
-export function termAt({ terms, lastIndex }: MemberState, index: number): number | undefined {
+export function tracedTermAt({ terms, lastIndex }: TracedMemberState, index: number): number | undefined {
   return index > lastIndex ? undefined : terms.findLast(([first]) => first <= index)?.[1]
 }

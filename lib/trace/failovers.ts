@@ -6,24 +6,24 @@
  * If no majority was available, the time until its return takes the place of the detection.
  */
 import { isDefined } from '../platform/narrowing.ts'
-import type { Origin, RaftTurn, TraceEvent } from './events.ts'
-import { type FaultSpan, faultsOf, type Span, type Trace } from './trace.ts'
-import { duration } from './wording.ts'
+import type { EventOrigin, RaftTurn, TraceEvent } from './events.ts'
+import { type FaultSpan, faultsOf, type TimeSpan, type Trace } from './trace.ts'
+import { describeDuration } from './wording.ts'
 
-export interface Failover extends Span {
+export interface TracedFailover extends TimeSpan {
   /** `store`, or the name of a Lease. */
   readonly subject: string
   readonly from: string
   readonly to: string
   readonly term: number
   /** Consecutive. The third is missing until a write or some work has been seen. */
-  readonly phases: readonly (Span & { readonly name: string })[]
+  readonly phases: readonly (TimeSpan & { readonly name: string })[]
   /** The time of the fault. Without a known fault, that of the old leader's last sign of life. */
   readonly firstStepMs: number
 }
 
 /** How one process came to doubt its leader. */
-interface Doubt {
+interface LeaderSuspicion {
   readonly from: string
   readonly contactMs: number
   readonly noticedMs: number
@@ -39,7 +39,7 @@ const retryMsMax = 1_000
 const quorumLossMsMin = 1_000
 
 /** By the time of their election. The first election after a start is no failover. */
-export function failoversOf(trace: Trace): readonly Failover[] {
+export function failoversOf(trace: Trace): readonly TracedFailover[] {
   const causes = [
     ...faultsOf(trace),
     ...trace.events
@@ -74,23 +74,23 @@ export function failoversOf(trace: Trace): readonly Failover[] {
 }
 
 /** `store: m2 took over from m1 in 400 ms (detection 380 ms, election 20 ms; first write 12 ms later)` */
-export function describeFailover(failover: Failover): string {
+export function describeFailover(failover: TracedFailover): string {
   const { subject, from, to } = failover
   const what = from === to ? 'was elected again' : `took over from ${from}`
-  return `${subject}: ${to} ${what} in ${duration(takeoverMsOf(failover))} (${describePhases(failover)})`
+  return `${subject}: ${to} ${what} in ${describeDuration(takeoverMsOf(failover))} (${describePhases(failover)})`
 }
 
 /** The time until the election. The third phase is left out, because it depends on the viewer's clients. */
-export function takeoverMsOf({ startMs, endMs, phases }: Failover): number {
+export function takeoverMsOf({ startMs, endMs, phases }: TracedFailover): number {
   return (phases[1]?.endMs ?? endMs) - startMs
 }
 
-export function describePhases({ phases }: Failover): string {
-  const texts = phases.map(({ name, startMs, endMs }) => `${name} ${duration(endMs - startMs)}`)
+export function describePhases({ phases }: TracedFailover): string {
+  const texts = phases.map(({ name, startMs, endMs }) => `${name} ${describeDuration(endMs - startMs)}`)
   return texts.slice(0, 2).join(', ') + (texts[2] ? `; ${texts[2]} later` : '')
 }
 
-interface Election extends Doubt, Pick<Failover, 'subject' | 'to' | 'term'> {
+interface Election extends LeaderSuspicion, Pick<TracedFailover, 'subject' | 'to' | 'term'> {
   readonly electedMs: number
   readonly quorumMs?: number | undefined
   readonly resumed: { readonly name: string; readonly endMs: number } | undefined
@@ -103,7 +103,7 @@ function isStop(event: TraceEvent): boolean {
 /** A follower's record is enough, since the winner may run on another host. */
 function* storeElections(trace: Trace): Generator<Election> {
   const leaders = new Map<string, string | undefined>()
-  const doubts = new Map<string, Doubt>()
+  const doubts = new Map<string, LeaderSuspicion>()
   const decided = new Set<string>()
   for (const event of trace.events) {
     const { atMs, process } = event
@@ -152,7 +152,7 @@ function* storeElections(trace: Trace): Generator<Election> {
 /** When a majority last became available before the election, if it was missing after `noticedMs`. */
 function quorumReturn(
   trace: Trace,
-  { atMs, state: { voters } }: RaftTurn & Origin,
+  { atMs, state: { voters } }: RaftTurn & EventOrigin,
   noticedMs: number,
 ): number | undefined {
   const events = trace.events.filter((event) => voters.includes(event.process) && event.atMs <= atMs)
@@ -203,7 +203,7 @@ function stoppedSpans(events: readonly TraceEvent[]): readonly Absence[] {
 
 function firstWrite(
   { events, calls }: Trace,
-  { atMs, state: { term } }: RaftTurn & Origin,
+  { atMs, state: { term } }: RaftTurn & EventOrigin,
 ): Election['resumed'] {
   const committedMs = events.find(
     (event) =>

@@ -7,24 +7,24 @@
  * the fault, or if the other pods use it too.
  */
 import { isDefined } from '../platform/narrowing.ts'
-import type { LogLine, Origin } from './events.ts'
+import type { LogLineEvent, EventOrigin } from './events.ts'
 import { type ReadLine, readLine } from './log-lines.ts'
 import { faultsOf, type Trace } from './trace.ts'
-import { byName } from './wording.ts'
+import { byNaturalOrder } from './wording.ts'
 
-export interface Entry extends ReadLine {
-  readonly event: LogLine & Origin
+export interface EvidenceLine extends ReadLine {
+  readonly event: LogLineEvent & EventOrigin
   /** The following lines that are not indented. In a stack trace, these say what went wrong. */
   readonly causes: readonly string[]
 }
 
 export interface PodEvidence {
   readonly pod: string
-  readonly firstError: Entry | undefined
+  readonly firstError: EvidenceLine | undefined
   /** The first line of each new kind, in order of time. */
-  readonly novel: readonly Entry[]
+  readonly novel: readonly EvidenceLine[]
   /** The most telling of `novel`, without `firstError`. */
-  readonly chosen: readonly Entry[]
+  readonly chosen: readonly EvidenceLine[]
   /** The word that best sets `novel` apart, if one stands out. */
   readonly topic: string | undefined
 }
@@ -46,7 +46,7 @@ export function logEvidenceOf(trace: Trace): readonly PodEvidence[] {
   const faultMs = faultsOf(trace)[0]?.startMs ?? -Infinity
   const pods = new Set(trace.events.filter(({ type }) => type === 'pod').map(({ process }) => process))
   const lines = trace.events.filter((event) => event.type === 'log')
-  const logs = [...pods].sort(byName).map((pod) => {
+  const logs = [...pods].sort(byNaturalOrder).map((pod) => {
     const entries = entriesOf(lines.filter(({ process }) => process === pod))
     const count = entries.filter(({ event }) => event.atMs < faultMs).length
     return { pod, before: entries.slice(0, count), after: entries.slice(count) }
@@ -84,7 +84,7 @@ export function logEvidenceOf(trace: Trace): readonly PodEvidence[] {
 }
 
 /** Each choice halves the `values` of its words, so that one topic does not take every place. */
-function mostTelling(entries: readonly Entry[], values: Map<string, number>): readonly Entry[] {
+function mostTelling(entries: readonly EvidenceLine[], values: Map<string, number>): readonly EvidenceLine[] {
   const left = new Map(entries.map((entry) => [entry, wordsOf(entry)]))
   for (let count = 0; count < chosenMax; count += 1) {
     const scored = [...left].map(([entry, words]) => {
@@ -102,8 +102,8 @@ function mostTelling(entries: readonly Entry[], values: Map<string, number>): re
 }
 
 /** An indented line continues the entry before it, and so does a line without a level after an error. */
-function entriesOf(lines: readonly (LogLine & Origin)[]): readonly Entry[] {
-  const entries: (Entry & { readonly causes: string[] })[] = []
+function entriesOf(lines: readonly (LogLineEvent & EventOrigin)[]): readonly EvidenceLine[] {
+  const entries: (EvidenceLine & { readonly causes: string[] })[] = []
   for (const event of lines) {
     const line = readLine(event.text)
     const last = entries.at(-1)
@@ -124,11 +124,11 @@ function entriesOf(lines: readonly (LogLine & Origin)[]): readonly Entry[] {
   return entries
 }
 
-function kindOf({ pattern, causes }: Entry): string {
+function kindOf({ pattern, causes }: EvidenceLine): string {
   return pattern + (causes[0]?.replace(/\d+/g, '') ?? '')
 }
 
-function wordsOf(entry: Entry): readonly string[] {
+function wordsOf(entry: EvidenceLine): readonly string[] {
   return [
     ...new Set(
       kindOf(entry)

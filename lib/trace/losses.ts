@@ -1,8 +1,8 @@
 /** Groups lost writes by client and period. */
-import type { Call, Span } from './trace.ts'
-import { byName, counted, moment } from './wording.ts'
+import type { TracedCall, TimeSpan } from './trace.ts'
+import { byNaturalOrder, counted, moment } from './wording.ts'
 
-export interface Loss extends Span {
+export interface Loss extends TimeSpan {
   readonly client: string
   /** The ids of the lost writes. */
   readonly calls: readonly number[]
@@ -14,7 +14,7 @@ export interface Loss extends Span {
 const pauseMs = 1_000
 
 /** By client, and then by time. */
-export function lossesOf(calls: readonly Call[], lost: readonly number[] = []): readonly Loss[] {
+export function lossesOf(calls: readonly TracedCall[], lost: readonly number[] = []): readonly Loss[] {
   const missing = new Set(lost)
   const losses: (Loss & { calls: number[]; endMs: number; acknowledged: number })[] = []
   const latest = new Map<string, { readonly loss: (typeof losses)[number]; survivors: number }>()
@@ -34,7 +34,7 @@ export function lossesOf(calls: readonly Call[], lost: readonly number[] = []): 
       latest.set(client, { loss, survivors: 0 })
     }
   }
-  return losses.sort((a, b) => byName(a.client, b.client))
+  return losses.sort((a, b) => byNaturalOrder(a.client, b.client))
 }
 
 export function describeLoss({ client, calls, acknowledged, startMs, endMs }: Loss): string {

@@ -1,10 +1,10 @@
 /** The changes of API objects: which of them concern a finding, and what a writer had seen of them. */
-import type { FieldChange, ObjectEvent, Origin, TraceEvent } from './events.ts'
+import type { FieldChange, ObjectChangeEvent, EventOrigin, TraceEvent } from './events.ts'
 import type { Sentence } from './raft-sentences.ts'
-import type { Finding } from './trace.ts'
+import type { TraceFinding } from './trace.ts'
 import { clipped } from './wording.ts'
 
-export type Change = ObjectEvent & Origin
+export type TracedChange = ObjectChangeEvent & EventOrigin
 
 const involvedMax = 12
 const fieldsPerSentence = 4
@@ -17,28 +17,31 @@ const tellingPaths = [
   /^/,
 ]
 
-export function changesIn(events: readonly TraceEvent[]): readonly Change[] {
+export function changesIn(events: readonly TraceEvent[]): readonly TracedChange[] {
   return events.filter((event) => event.type === 'object')
 }
 
-export function suspectOf(changes: readonly Change[], finding: Finding | undefined): Change | undefined {
+export function suspectOf(
+  changes: readonly TracedChange[],
+  finding: TraceFinding | undefined,
+): TracedChange | undefined {
   return changes.find(({ revision }) => revision === finding?.revision)
 }
 
 /** Splits `Pod default/web`. The namespace of a cluster-scoped object is empty. */
-export function partsOf(object: string): Readonly<Record<'kind' | 'namespace' | 'name', string>> {
+export function splitObjectName(object: string): Readonly<Record<'kind' | 'namespace' | 'name', string>> {
   const [, kind = '', namespace = '', name = ''] = /^(\S+) (?:(.*)\/)?(.*)$/.exec(object) ?? []
   return { kind, namespace, name }
 }
 
 /** Whether `change` was stored before `write`, and its watch event had not reached the writer. */
-export function isUndelivered(change: Change, write: Change | undefined): boolean {
-  const delivered = write?.request?.delivered[partsOf(change.process).kind] ?? Infinity
+export function isUndelivered(change: TracedChange, write: TracedChange | undefined): boolean {
+  const delivered = write?.request?.delivered[splitObjectName(change.process).kind] ?? Infinity
   return delivered < change.revision && change.revision < (write?.revision ?? 0)
 }
 
 /** The recorded fields of an object after its `changes`. Undefined if it does not exist. */
-export function fieldsAfter(changes: readonly Change[]): ReadonlyMap<string, string> | undefined {
+export function fieldsAfter(changes: readonly TracedChange[]): ReadonlyMap<string, string> | undefined {
   const own = changes.slice(changes.findLastIndex(({ verb }) => verb === 'removes') + 1)
   const state = new Map<string, string>()
   for (const [path, , after] of own.flatMap(({ fields }) => fields))
@@ -51,10 +54,13 @@ export function fieldsAfter(changes: readonly Change[]): ReadonlyMap<string, str
  * The `named` objects, and those that are at most two references or selectors away. Among equally close
  * ones, the last to have changed comes first.
  */
-export function involvedObjects(changes: readonly Change[], named: readonly string[]): readonly string[] {
+export function involvedObjects(
+  changes: readonly TracedChange[],
+  named: readonly string[],
+): readonly string[] {
   const links = new Map<string, Links>()
   for (const { process, fields } of changes.toReversed()) {
-    const { name, namespace } = partsOf(process)
+    const { name, namespace } = splitObjectName(process)
     const own = links.get(process) ?? {
       namespace,
       has: new Set([`"${name}"`]),
@@ -79,7 +85,9 @@ export function involvedObjects(changes: readonly Change[], named: readonly stri
   const far = neighbours(near.filter((object) => !/^(Node|ServiceAccount) /.test(object)))
   const all = [...new Set([...named, ...near, ...far])]
   // A crowd of pods must not displace the only object of another kind.
-  const firsts = all.filter((one) => one === all.find((other) => partsOf(other).kind === partsOf(one).kind))
+  const firsts = all.filter(
+    (one) => one === all.find((other) => splitObjectName(other).kind === splitObjectName(one).kind),
+  )
   const kept = [...new Set([...named, ...firsts, ...all])].slice(0, involvedMax)
   return all.filter((object) => kept.includes(object))
 }
@@ -106,9 +114,9 @@ function addLink({ has, wants }: Links, [path, , value]: FieldChange): void {
 }
 
 export function explainChange(
-  change: Change,
-  finding: Finding | undefined,
-  suspect: Change | undefined,
+  change: TracedChange,
+  finding: TraceFinding | undefined,
+  suspect: TracedChange | undefined,
 ): Sentence {
   const isUnseen = isUndelivered(change, suspect)
   const { sender, sentMs = Infinity } = suspect?.request ?? {}
@@ -117,15 +125,15 @@ export function explainChange(
       ? 'Stored while the suspect write was in flight'
       : `Not delivered to ${sender} before the suspect write`
   return {
-    text: describeChange(change, isUnseen ? ` ${when}.` : ''),
+    text: describeObjectChange(change, isUnseen ? ` ${when}.` : ''),
     tone: change === suspect ? 'bad' : isUnseen ? 'warn' : 'plain',
     isRoutine: finding !== undefined && !finding.objects?.includes(change.process),
   }
 }
 
 /** A sentence, and a second line with the most telling fields, such as `spec.replicas 3 → 1`. */
-export function describeChange(
-  { process, verb, author, revision, fields }: Change,
+export function describeObjectChange(
+  { process, verb, author, revision, fields }: TracedChange,
   remark: string = '',
 ): string {
   const rankOf = ([path]: FieldChange): number => tellingPaths.findIndex((pattern) => pattern.test(path))

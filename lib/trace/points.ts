@@ -1,7 +1,7 @@
 /** Places the operations of a valid order in time. */
 import type { Trace } from './trace.ts'
 
-export interface Point {
+export interface LinearizationPoint {
   readonly call: number
   /** Between the operation's call and its return, and not before the previous point. */
   readonly atMs: number
@@ -11,7 +11,7 @@ export interface Point {
 }
 
 /** Each linearization point is halfway between the earliest and the latest time that the order allows. */
-export function pointsOf({ linearization, calls }: Trace): readonly Point[] {
+export function pointsOf({ linearization, calls }: Trace): readonly LinearizationPoint[] {
   if (linearization === undefined) return []
   const { order, stuck, initialState } = linearization
   let earliestMs = -Infinity

@@ -3,8 +3,14 @@
  * the member did, and gives a reason only if the recorded state supports it.
  */
 import { isDefined } from '../platform/narrowing.ts'
-import { type MemberState, type Message, type Origin, type RaftTurn, termAt } from './events.ts'
-import { duration, listed, type Tone } from './wording.ts'
+import {
+  type TracedMemberState,
+  type TracedMessage,
+  type EventOrigin,
+  type RaftTurn,
+  tracedTermAt,
+} from './events.ts'
+import { describeDuration, listed, type Tone } from './wording.ts'
 
 export interface Sentence {
   readonly text: string
@@ -14,14 +20,14 @@ export interface Sentence {
 }
 
 /** A turn, and what its member had recorded before. */
-export interface Situation extends RaftTurn, Origin {
-  readonly before: MemberState
+export interface Situation extends RaftTurn, EventOrigin {
+  readonly before: TracedMemberState
   /** Whether `before` is the state just before this turn, with no unrecorded turn in between. */
   readonly isContinuous: boolean
   /** By peer, the latest request for a vote. */
-  readonly requests: ReadonlyMap<string, Message>
+  readonly requests: ReadonlyMap<string, TracedMessage>
   /** The responses that have granted the member a vote or a pre-vote, including those of this turn. */
-  readonly grants: readonly Message[]
+  readonly grants: readonly TracedMessage[]
 }
 
 /** `tellsCommit` is set if the text already gives the new commit index. */
@@ -70,7 +76,7 @@ function commitChange({ state, before, reasons, isContinuous, omitted }: Situati
 }
 
 /** The label of an arrow. */
-export function messageLabel({ type, index = 0, count = 0, isGranted, term }: Message): string {
+export function messageLabel({ type, index = 0, count = 0, isGranted, term }: TracedMessage): string {
   const labels: Readonly<Record<string, string>> = {
     'pre-vote': 'pre-vote?',
     vote: `vote in term ${term}?`,
@@ -119,7 +125,7 @@ function leaderCommit({ process, state, before, reasons, isContinuous }: Situati
   // The winning vote can carry a higher commit index, which is not the new leader's decision.
   if (reasons.includes('won')) return undefined
   const { role, commitIndex: index, term, matches = [] } = state
-  const isFirst = termAt(before, before.commitIndex) !== term
+  const isFirst = tracedTermAt(before, before.commitIndex) !== term
   const isFirstWrite = before.commitIndex === state.terms.at(-1)?.[0]
   if (role !== 'leader' || index <= before.commitIndex || !(isContinuous || isFirst || isFirstWrite))
     return undefined
@@ -129,14 +135,14 @@ function leaderCommit({ process, state, before, reasons, isContinuous }: Situati
     state,
     before,
   )
-  const entryTerm = termAt(state, index)
+  const entryTerm = tracedTermAt(state, index)
   if (entryTerm !== undefined && entryTerm !== term)
     return say(
       `${process} commits entry ${index} because it is stored on ${text}, although the entry is from term ${entryTerm} and ${process} leads term ${term}.`,
       'bad',
     )
   // A leader forgets what a removed member has stored.
-  if (configurationOf(state) !== configurationOf(before)) return undefined
+  if (describeVoters(state) !== describeVoters(before)) return undefined
   const fact = `${process} commits entry ${index}, which is stored on ${text}`
   if (!isMajority) return say(`${fact}, and that is no majority.`, 'bad')
   if (isFirst) return say(`${fact}; with this first commit of term ${term} it can serve clients.`, 'good')
@@ -144,8 +150,8 @@ function leaderCommit({ process, state, before, reasons, isContinuous }: Situati
 }
 
 function membership({ process, state, before }: Situation): Sentence | undefined {
-  if (configurationOf(state) === configurationOf(before)) return undefined
-  return say(`${process} applies a membership change: the voters are now ${configurationOf(state)}.`, 'warn')
+  if (describeVoters(state) === describeVoters(before)) return undefined
+  return say(`${process} applies a membership change: the voters are now ${describeVoters(state)}.`, 'warn')
 }
 
 function ballot(turn: Situation): Sentence | undefined {
@@ -176,7 +182,7 @@ function ballot(turn: Situation): Sentence | undefined {
   return say(`${process} replies that it would vote for ${peer} in term ${term}${yields}.`)
 }
 
-function refusalReason({ state, process }: Situation, request: Message | undefined): string {
+function refusalReason({ state, process }: Situation, request: TracedMessage | undefined): string {
   if (request === undefined) return ''
   if (request.term < state.term) return `, because it is in term ${state.term} already`
   if (isBehind(request, state)) return `, because ${logsOf(request, state)}`
@@ -221,7 +227,7 @@ function campaign({
   if (reasons.length === 0) return routine(`${process} has no majority yet, and again ${asks}.`)
   const cause =
     silentMs !== undefined
-      ? `has not heard from ${before.leader ?? 'its leader'} for ${duration(silentMs)}`
+      ? `has not heard from ${before.leader ?? 'its leader'} for ${describeDuration(silentMs)}`
       : 'has no leader'
   return say(`${process} ${cause}, so it ${asks} (a pre-vote).`, 'warn')
 }
@@ -258,7 +264,7 @@ function read({ process, state, before, read }: Situation): Sentence | undefined
   const fact = `${process} allows a read at entry ${read.index}`
   if (read.confirmedBy === undefined) return routine(`${fact}, which a leader has confirmed.`)
   const { text, isMajority } = share([process, ...read.confirmedBy], state, before)
-  const entryTerm = termAt(state, read.index)
+  const entryTerm = tracedTermAt(state, read.index)
   if (entryTerm !== undefined && entryTerm < state.term)
     return {
       ...routine(
@@ -285,8 +291,9 @@ function uncheckedAppend({
   if (append?.prevTerm === undefined || other || !isContinuous || state.leader !== append.peer)
     return undefined
   const { peer, index = 0, count = 0, prevTerm } = append
-  const ownTerm = termAt(state, index - count)
-  const isAccepted = state.commitIndex > before.commitIndex || termAt(state, index) !== termAt(before, index)
+  const ownTerm = tracedTermAt(state, index - count)
+  const isAccepted =
+    state.commitIndex > before.commitIndex || tracedTermAt(state, index) !== tracedTermAt(before, index)
   if (!isAccepted || ownTerm === undefined || ownTerm === prevTerm) return undefined
   return say(
     `${process} accepts ${peer}'s ${messageLabel(append)}, although its own entry ${index - count} is from term ${ownTerm} and ${peer}'s from term ${prevTerm}.`,
@@ -303,8 +310,8 @@ function conflict({ process, state, before, sent }: Situation): Sentence | undef
         : 'its own entry there has another term'
     return routine(`${process} rejects ${rejection.peer}'s entries after ${rejection.index}, because ${why}.`)
   }
-  const old = termAt(before, before.lastIndex)
-  const now = termAt(state, before.lastIndex)
+  const old = tracedTermAt(before, before.lastIndex)
+  const now = tracedTermAt(state, before.lastIndex)
   if (state.lastIndex >= before.lastIndex && (now === undefined || now === old)) return undefined
   return say(
     `${process} discards the end of its log, with entry ${before.lastIndex} of term ${old}, and its log now ends at ${state.lastIndex}.`,
@@ -371,12 +378,12 @@ function exchange({ process, state, sent, received }: Situation): Sentence {
 /** A turn can also change the voters, so a majority of the earlier or the later ones is enough. */
 function share(
   names: readonly string[],
-  state: MemberState,
-  before: MemberState,
+  state: TracedMemberState,
+  before: TracedMemberState,
 ): { readonly text: string; readonly isMajority: boolean } {
   const among = (voters: readonly string[]): readonly string[] =>
     voters.filter((name) => names.includes(name))
-  const isQuorum = ({ voters, outgoing }: MemberState): boolean =>
+  const isQuorum = ({ voters, outgoing }: TracedMemberState): boolean =>
     [voters, outgoing].every((set) => set.length === 0 || 2 * among(set).length > set.length)
   const { voters, outgoing } = isQuorum(before) ? before : state
   const former = outgoing.length > 0 ? `, ${among(outgoing).length} of ${outgoing.length} former ones` : ''
@@ -386,17 +393,17 @@ function share(
   }
 }
 
-export function configurationOf({ voters, outgoing }: MemberState): string {
+export function describeVoters({ voters, outgoing }: TracedMemberState): string {
   return listed(voters) + (outgoing.length > 0 ? `, jointly with the former ${listed(outgoing)}` : '')
 }
 
 /** Raft paper 5.4.1. */
-function isBehind({ logTerm = 0, index = 0 }: Message, own: MemberState): boolean {
-  return (logTerm - (termAt(own, own.lastIndex) ?? 0) || index - own.lastIndex) < 0
+function isBehind({ logTerm = 0, index = 0 }: TracedMessage, own: TracedMemberState): boolean {
+  return (logTerm - (tracedTermAt(own, own.lastIndex) ?? 0) || index - own.lastIndex) < 0
 }
 
-function logsOf({ peer, logTerm, index }: Message, own: MemberState): string {
-  const ownTerm = termAt(own, own.lastIndex)
+function logsOf({ peer, logTerm, index }: TracedMessage, own: TracedMemberState): string {
+  const ownTerm = tracedTermAt(own, own.lastIndex)
   return logTerm === ownTerm
     ? `${peer}'s log ends at ${index} and its own at ${own.lastIndex}`
     : `${peer}'s log ends in term ${logTerm} and its own in term ${ownTerm}`
@@ -406,7 +413,7 @@ function entries(first: number, last: number): string {
   return first === last ? `entry ${last}` : `entries ${first} to ${last}`
 }
 
-function peers(messages: readonly Message[], type: string): readonly string[] {
+function peers(messages: readonly TracedMessage[], type: string): readonly string[] {
   return messages.filter((message) => message.type === type).map(({ peer }) => peer)
 }
 

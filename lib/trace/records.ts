@@ -1,10 +1,13 @@
 /** Reads the files of `lib/platform/node/recorder.ts`, and merges the events of several processes. */
 import { type Files, FilesError } from '../platform/files.ts'
 import { isDefined } from '../platform/narrowing.ts'
-import type { Measurement, Message, Origin, TraceEvent } from './events.ts'
+import type { MeasurementEvent, TracedMessage, EventOrigin, TraceEvent } from './events.ts'
 
 /** `rotated` begins a file, and has the time of the previous file's last event. `checked` ends a check. */
-type Line = TraceEvent | (Origin & { readonly type: 'rotated' }) | (Origin & { readonly type: 'checked' })
+type Line =
+  | TraceEvent
+  | (EventOrigin & { readonly type: 'rotated' })
+  | (EventOrigin & { readonly type: 'checked' })
 
 const lineTypes = ['raft', 'lease', 'status', 'faults', 'measurement', 'rotated', 'checked']
 const preservedLinesMax = 4_000
@@ -17,7 +20,11 @@ export function recordsVersion(files: Files, directory: string): string {
 }
 
 /** Adds a command's result to the records, so that the dashboard shows the same figure as the command. */
-export function recordMeasurement(files: Files, directory: string, event: Measurement & Origin): void {
+export function recordMeasurement(
+  files: Files,
+  directory: string,
+  event: MeasurementEvent & EventOrigin,
+): void {
   try {
     files.write(`${directory}/${event.process}.jsonl`, `\n${JSON.stringify(event)}`, { append: true })
   } catch (error) {
@@ -126,7 +133,7 @@ export function merged(events: readonly TraceEvent[]): readonly TraceEvent[] {
     events.filter((event) => event.type === 'raft').map((event) => [event.id, event.process]),
   )
   const nameOf = (id: string): string => names.get(id) ?? id
-  const rename = (message: Message): Message => ({ ...message, peer: nameOf(message.peer) })
+  const rename = (message: TracedMessage): TracedMessage => ({ ...message, peer: nameOf(message.peer) })
   return events
     .map((event): TraceEvent => {
       if (event.type !== 'raft' || event.id === event.process) return event

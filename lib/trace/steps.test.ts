@@ -1,13 +1,13 @@
 import t from 'tap'
 import { beliefsAt, periodsOf } from './beliefs.ts'
-import type { FieldChange, MemberState, Origin, RaftTurn, TraceEvent } from './events.ts'
+import type { FieldChange, TracedMemberState, EventOrigin, RaftTurn, TraceEvent } from './events.ts'
 import { describeFailover, failoversOf } from './failovers.ts'
 import { describeLoss, lossesOf } from './losses.ts'
-import { type Change, fieldsAfter, involvedObjects } from './objects.ts'
-import { stepsOf } from './steps.ts'
-import { type Call, emptyTrace, type Trace } from './trace.ts'
+import { type TracedChange, fieldsAfter, involvedObjects } from './objects.ts'
+import { traceStepsOf } from './steps.ts'
+import { type TracedCall, emptyTrace, type Trace } from './trace.ts'
 
-const follower: MemberState = {
+const follower: TracedMemberState = {
   role: 'follower',
   term: 1,
   leader: 'm1',
@@ -23,9 +23,9 @@ const complete = { startMs: 0, endMs: 100_000 }
 
 function turn(
   atMs: number,
-  state: Partial<MemberState> = {},
+  state: Partial<TracedMemberState> = {},
   rest: Partial<RaftTurn> = {},
-): RaftTurn & Origin {
+): RaftTurn & EventOrigin {
   return {
     type: 'raft',
     id: 'm2',
@@ -42,14 +42,14 @@ function turn(
 function change(
   revision: number,
   process: string,
-  verb: Change['verb'],
+  verb: TracedChange['verb'],
   ...fields: readonly FieldChange[]
-): Change {
+): TracedChange {
   return { type: 'object', atMs: revision, revision, process, verb, author: 'user', fields }
 }
 
 const told = (trace: Partial<Trace>) =>
-  stepsOf({ ...emptyTrace, ...trace })
+  traceStepsOf({ ...emptyTrace, ...trace })
     .filter(({ isRoutine }) => !isRoutine)
     .map(({ tone, text }) => `${tone}: ${text}`)
 const failovers = (events: readonly TraceEvent[]) =>
@@ -211,7 +211,7 @@ t.test('a gap is a step, and no failover is measured across it', async (t) => {
 })
 
 t.test('lost writes are grouped by client and period', async (t) => {
-  const write = (client: string, callMs: number): Call => ({
+  const write = (client: string, callMs: number): TracedCall => ({
     client,
     callMs,
     returnMs: callMs,

@@ -2,22 +2,22 @@
 import { isDefined } from '../platform/narrowing.ts'
 import type {
   LeaseChange,
-  MemberState,
-  Message,
-  Origin,
-  PodState,
+  TracedMemberState,
+  TracedMessage,
+  EventOrigin,
+  PodStatusEvent,
   RaftTurn,
-  StatusChange,
+  ProcessStatusEvent,
   TraceEvent,
 } from './events.ts'
 import { describeLoss, lossesOf } from './losses.ts'
 import { changesIn, explainChange, suspectOf } from './objects.ts'
 import { explainLine, explainPod } from './pod-sentences.ts'
 import { explainTurn, type Sentence } from './raft-sentences.ts'
-import { type Call, faultsOf, isOnOtherKey, isWithin, type Trace } from './trace.ts'
-import { counted, duration, listed } from './wording.ts'
+import { type TracedCall, faultsOf, isOnOtherKey, isWithinSpan, type Trace } from './trace.ts'
+import { counted, describeDuration, listed } from './wording.ts'
 
-export interface Step extends Sentence {
+export interface TraceStep extends Sentence {
   readonly atMs: number
   /** The process or client in whose lane it happens. */
   readonly lane?: string | undefined
@@ -36,10 +36,10 @@ const atOnceMs = 5
 const leadUpTurns = 3
 
 /** In order of time. */
-export function stepsOf(trace: Trace): readonly Step[] {
+export function traceStepsOf(trace: Trace): readonly TraceStep[] {
   const { findings, calls } = trace
   const named = new Set(findings.flatMap((finding) => finding.calls))
-  const isRoutine = (call: Call, id: number): boolean =>
+  const isRoutine = (call: TracedCall, id: number): boolean =>
     (trace.events.length > 0 || isOnOtherKey(trace, call)) && call.client !== 'task' && !named.has(id)
   return [
     ...faultSteps(trace),
@@ -48,12 +48,12 @@ export function stepsOf(trace: Trace): readonly Step[] {
     ...lossesOf(
       calls,
       findings.flatMap(({ lost = [] }) => lost),
-    ).map((loss): Step => ({ atMs: loss.startMs, tone: 'bad', text: `${describeLoss(loss)}.` })),
+    ).map((loss): TraceStep => ({ atMs: loss.startMs, tone: 'bad', text: `${describeLoss(loss)}.` })),
     ...calls
       .map((call, id) => (call.client ? callStep(call, id, isRoutine(call, id)) : undefined))
       .filter(isDefined),
     ...findings.map(
-      ({ atMs, title, message }, finding): Step => ({
+      ({ atMs, title, message }, finding): TraceStep => ({
         atMs,
         tone: 'bad',
         text: `${title}: ${message}`,
@@ -64,10 +64,10 @@ export function stepsOf(trace: Trace): readonly Step[] {
 }
 
 export function callStep(
-  { client, callMs, returnMs = callMs, text, outcome, name }: Call,
+  { client, callMs, returnMs = callMs, text, outcome, name }: TracedCall,
   id: number,
   isRoutine = false,
-): Step {
+): TraceStep {
   return {
     isRoutine,
     atMs: returnMs,
@@ -79,7 +79,7 @@ export function callStep(
 }
 
 /** If the violation concerns objects, only the elections for the Lease of the suspect writer matter. */
-function electionSteps(trace: Trace): readonly Step[] {
+function electionSteps(trace: Trace): readonly TraceStep[] {
   const { events, findings } = trace
   const steps = [...raftSteps(trace), ...sampleSteps(events), ...leaseSteps(events)]
   if (!findings[0]?.objects?.length) return steps
@@ -87,15 +87,15 @@ function electionSteps(trace: Trace): readonly Step[] {
   const leases = new Map(
     events.filter((event) => event.type === 'lease').map((event) => [event.process, event.lease]),
   )
-  const matters = ({ lane = '', tone }: Step): boolean =>
+  const matters = ({ lane = '', tone }: TraceStep): boolean =>
     tone === 'bad' || (leases.has(lane) && (sender === undefined || leases.get(lane) === leases.get(sender)))
   return steps.map((step) => (matters(step) ? step : { ...step, isRoutine: true }))
 }
 
 /** Pods, logs, objects, and the gaps in the record. */
-function workloadSteps({ events, findings: [finding] }: Trace): readonly Step[] {
+function workloadSteps({ events, findings: [finding] }: Trace): readonly TraceStep[] {
   const suspect = suspectOf(changesIn(events), finding)
-  const pods = new Map<string, PodState>()
+  const pods = new Map<string, PodStatusEvent>()
   const lineCounts = new Map<string, number>()
   const explain = (event: TraceEvent): Sentence | undefined => {
     switch (event.type) {
@@ -113,7 +113,7 @@ function workloadSteps({ events, findings: [finding] }: Trace): readonly Step[] 
       case 'gap':
         return {
           tone: 'warn',
-          text: `The next ${duration(event.endMs - event.atMs)} are missing from the record of ${event.process}, which was full.`,
+          text: `The next ${describeDuration(event.endMs - event.atMs)} are missing from the record of ${event.process}, which was full.`,
         }
       default:
         return undefined
@@ -128,20 +128,20 @@ function workloadSteps({ events, findings: [finding] }: Trace): readonly Step[] 
 }
 
 interface Memory {
-  turn: RaftTurn & Origin
-  grants: readonly Message[]
-  readonly requests: Map<string, Message>
+  turn: RaftTurn & EventOrigin
+  grants: readonly TracedMessage[]
+  readonly requests: Map<string, TracedMessage>
   /** The member's sentences since its term or leader last changed. */
   readonly said: Set<string>
 }
 
-function raftSteps({ events, complete, findings, calls }: Trace): readonly Step[] {
+function raftSteps({ events, complete, findings, calls }: Trace): readonly TraceStep[] {
   const turns = events.filter((event) => event.type === 'raft')
   const members = new Map<string, Memory>()
   const [finding] = findings
   const leadUp =
     finding?.calls.length === 0
-      ? turns.filter(({ atMs }) => atMs <= finding.atMs && isWithin(complete, atMs)).slice(-leadUpTurns)
+      ? turns.filter(({ atMs }) => atMs <= finding.atMs && isWithinSpan(complete, atMs)).slice(-leadUpTurns)
       : []
   const suspectRead = turns.findLast(
     ({ atMs, read }) =>
@@ -168,7 +168,7 @@ function raftSteps({ events, complete, findings, calls }: Trace): readonly Step[
       )
       for (const message of received)
         if (message.logTerm !== undefined) memory.requests.set(message.peer, message)
-      const isContinuous = isWithin(complete, beforeMs) && isWithin(complete, atMs)
+      const isContinuous = isWithinSpan(complete, beforeMs) && isWithinSpan(complete, atMs)
       const { text, tone, isRoutine } = explainTurn({ ...turn, ...memory, before, isContinuous })
       if (before.term !== state.term || before.leader !== state.leader) memory.said.clear()
       const isRepeated = memory.said.has(text)
@@ -176,7 +176,7 @@ function raftSteps({ events, complete, findings, calls }: Trace): readonly Step[
       const isEvidence =
         leadUp.includes(turn) ||
         (tone === 'bad' && turn === suspectRead) ||
-        (tone === 'bad' && isWithin(during, atMs)) ||
+        (tone === 'bad' && isWithinSpan(during, atMs)) ||
         (isContinuous && finding?.entries.some((index) => hasReached(before, state, index)))
       const gap = omitted ? ` (${counted(omitted, 'earlier step')} of ${process} omitted.)` : ''
       return {
@@ -192,17 +192,17 @@ function raftSteps({ events, complete, findings, calls }: Trace): readonly Step[
 }
 
 /** Whether a turn appended the entry at `index`, or moved the commit index past it. */
-function hasReached(before: MemberState, after: MemberState, index: number): boolean {
+function hasReached(before: TracedMemberState, after: TracedMemberState, index: number): boolean {
   const crosses = (field: 'lastIndex' | 'commitIndex'): boolean =>
     before[field] < index && index <= after[field]
   return crosses('lastIndex') || crosses('commitIndex')
 }
 
 /** The processes that one fault stops together are a detail of its step, and have no step of their own. */
-function faultSteps(trace: Trace): readonly Step[] {
+function faultSteps(trace: Trace): readonly TraceStep[] {
   const statuses = new Set(statusSteps(trace.events))
   const faults = faultsOf(trace).flatMap(
-    ({ startMs, endMs, label, detail = label, targets }): readonly Step[] => {
+    ({ startMs, endMs, label, detail = label, targets }): readonly TraceStep[] => {
       const stops = [...statuses].filter(
         ({ status, names, atMs }) =>
           (status === 'killed' || status === 'paused') &&
@@ -227,7 +227,7 @@ function faultSteps(trace: Trace): readonly Step[] {
   return [...faults, ...statuses]
 }
 
-type StatusStep = Step & Pick<StatusChange, 'status'> & { readonly names: readonly string[] }
+type StatusStep = TraceStep & Pick<ProcessStatusEvent, 'status'> & { readonly names: readonly string[] }
 
 function statusSteps(events: readonly TraceEvent[]): readonly StatusStep[] {
   const steps: StatusStep[] = []
@@ -266,22 +266,22 @@ function statusSteps(events: readonly TraceEvent[]): readonly StatusStep[] {
  * A supervisor that takes a machine's power freezes its processes, so that all stop at once, and then kills
  * them. Such a pause is recognized by a kill that follows at once, or that several paused processes share.
  */
-function isFrozenToBeKilled(changes: readonly (StatusChange & Origin)[], index: number): boolean {
-  const delayOfKill = (pause: StatusChange & Origin): number => {
+function isFrozenToBeKilled(changes: readonly (ProcessStatusEvent & EventOrigin)[], index: number): boolean {
+  const delayOfKill = (pause: ProcessStatusEvent & EventOrigin): number => {
     const next = changes.slice(changes.indexOf(pause) + 1).find(({ process }) => process === pause.process)
     return pause.status === 'paused' && next?.status === 'killed' ? next.atMs - pause.atMs : Infinity
   }
   const own = changes[index]
   if (own?.status !== 'paused' || delayOfKill(own) >= injectionMsMax) return false
-  const isCompanion = (other: StatusChange & Origin): boolean =>
+  const isCompanion = (other: ProcessStatusEvent & EventOrigin): boolean =>
     other !== own && Math.abs(other.atMs - own.atMs) < togetherMs && delayOfKill(other) < injectionMsMax
   return delayOfKill(own) < atOnceMs || changes.some(isCompanion)
 }
 
-function sampleSteps(events: readonly TraceEvent[]): readonly Step[] {
+function sampleSteps(events: readonly TraceEvent[]): readonly TraceStep[] {
   const last = new Map<string, string>()
   return events
-    .map((event): Step | undefined => {
+    .map((event): TraceStep | undefined => {
       if (event.type !== 'sample') return undefined
       const { atMs, process, role, term } = event
       const text = `${process} is ${role}${term === undefined ? '' : ` in term ${term}`}.`
@@ -292,10 +292,10 @@ function sampleSteps(events: readonly TraceEvent[]): readonly Step[] {
     .filter(isDefined)
 }
 
-function leaseSteps(events: readonly TraceEvent[]): readonly Step[] {
+function leaseSteps(events: readonly TraceEvent[]): readonly TraceStep[] {
   /** By Lease, until it is acquired. Every claimant knows of the same renewal. */
-  const renewals = new Map<string, Step>()
-  return events.flatMap((event): readonly Step[] => {
+  const renewals = new Map<string, TraceStep>()
+  return events.flatMap((event): readonly TraceStep[] => {
     if (event.type !== 'lease') return []
     const { atMs, process, lease } = event
     if (event.step === 'claimed' && event.holder && event.renewedAgoMs !== undefined) {
@@ -308,7 +308,7 @@ function leaseSteps(events: readonly TraceEvent[]): readonly Step[] {
   })
 }
 
-function explainLease(event: LeaseChange & Origin): Sentence {
+function explainLease(event: LeaseChange & EventOrigin): Sentence {
   const { process, lease } = event
   switch (event.step) {
     case 'suspected': {
@@ -324,7 +324,7 @@ function explainLease(event: LeaseChange & Origin): Sentence {
       const why = {
         free: 'nobody holds it',
         own: 'it was the last holder',
-        suspected: `the API responds and ${event.holder} has not renewed it for ${duration(event.renewedAgoMs ?? 0)}`,
+        suspected: `the API responds and ${event.holder} has not renewed it for ${describeDuration(event.renewedAgoMs ?? 0)}`,
         expired: `${event.holder} has let it expire`,
       }[event.why]
       return { tone: 'warn', text: `${process} claims the Lease ${lease}, because ${why}.` }

@@ -4,12 +4,12 @@ import type { StepChart } from './step-chart.ts'
 
 export interface Trace extends EventRecord {
   /** Processes that are in no group but have events get a lane too. */
-  readonly groups: readonly Group[]
+  readonly groups: readonly ProcessGroup[]
   /** The faults other than those that a supervisor has recorded as events. */
   readonly faults: readonly FaultSpan[]
   /** The id of an operation is its index. */
-  readonly calls: readonly Call[]
-  readonly findings: readonly Finding[]
+  readonly calls: readonly TracedCall[]
+  readonly findings: readonly TraceFinding[]
   readonly linearization?: Linearization | undefined
 }
 
@@ -17,15 +17,15 @@ export interface EventRecord {
   /** In order of time. */
   readonly events: readonly TraceEvent[]
   /** Within this span, `events` has every turn of every member. Outside it, only those of elections. */
-  readonly complete?: Span | undefined
+  readonly complete?: TimeSpan | undefined
 }
 
-export interface Span {
+export interface TimeSpan {
   readonly startMs: number
   readonly endMs: number
 }
 
-export interface Group {
+export interface ProcessGroup {
   /** The name of a machine, or empty. */
   readonly name: string
   readonly processes: readonly string[]
@@ -45,7 +45,7 @@ export interface FaultSpan {
 }
 
 /** An operation of a client. */
-export interface Call {
+export interface TracedCall {
   /** Empty if the operation belongs only in the latency plot. */
   readonly client: string
   readonly callMs: number
@@ -61,7 +61,7 @@ export interface Call {
   readonly key?: string | undefined
 }
 
-export interface Finding {
+export interface TraceFinding {
   readonly atMs: number
   readonly title: string
   readonly message: string
@@ -93,7 +93,7 @@ export interface Linearization {
 }
 
 /** The content of `report.html`. */
-export interface Report {
+export interface TraceReport {
   readonly result: 'held' | 'violated' | 'unknown'
   readonly headline: string
   readonly title: string
@@ -117,7 +117,7 @@ export interface Report {
   readonly appendices: Readonly<Record<string, readonly string[]>>
   readonly trace: Trace
   /** Further runs of the same test. The reader chooses among them by their `label`. */
-  readonly others?: readonly Report[]
+  readonly others?: readonly TraceReport[]
   readonly label?: string
 }
 
@@ -125,14 +125,14 @@ type CallRow = [
   string,
   number,
   number | null,
-  Call['outcome'],
+  TracedCall['outcome'],
   boolean | null,
   string,
-  Pick<Call, 'name' | 'key'>?,
+  Pick<TracedCall, 'name' | 'key'>?,
 ]
 
 /** As JSON without a "<", which could end a script element. Operations are rows, which halves their size. */
-export function encodeReport(report: Report): string {
+export function encodeReport(report: TraceReport): string {
   const rows = report.trace.calls.map(
     ({ client, callMs, returnMs, outcome, isWrite, text, ...names }): CallRow => [
       client,
@@ -150,8 +150,8 @@ export function encodeReport(report: Report): string {
   )
 }
 
-export function decodeReport(json: string): Report {
-  const [report, rows]: [Report, CallRow[]] = JSON.parse(json)
+export function decodeReport(json: string): TraceReport {
+  const [report, rows]: [TraceReport, CallRow[]] = JSON.parse(json)
   const calls = rows.map(([client, callMs, returnMs, outcome, isWrite, text, names]) => ({
     client,
     callMs,
@@ -166,17 +166,17 @@ export function decodeReport(json: string): Report {
 
 export const emptyTrace: Trace = { events: [], groups: [], faults: [], calls: [], findings: [] }
 
-export function nameOfCall(calls: readonly Call[], id: number): string {
+export function nameOfCall(calls: readonly TracedCall[], id: number): string {
   return calls[id]?.name ?? `#${id}`
 }
 
 /** In a history of independent keys, whether an operation is on another key than the first violation. */
-export function isOnOtherKey({ calls, findings: [finding] }: Trace, { key }: Call): boolean {
+export function isOnOtherKey({ calls, findings: [finding] }: Trace, { key }: TracedCall): boolean {
   const violated = calls[finding?.calls.at(-1) ?? -1]?.key
   return violated !== undefined && key !== violated
 }
 
-export function isWithin(span: Span | undefined, atMs: number): boolean {
+export function isWithinSpan(span: TimeSpan | undefined, atMs: number): boolean {
   return span !== undefined && span.startMs <= atMs && atMs <= span.endMs
 }
 

@@ -1,7 +1,7 @@
 /** The player's geometry: which span of time it shows, and where each lane is. */
-import type { Step } from './steps.ts'
-import { isOnOtherKey, type Span, type Trace } from './trace.ts'
-import { byName } from './wording.ts'
+import type { TraceStep } from './steps.ts'
+import { isOnOtherKey, type TimeSpan, type Trace } from './trace.ts'
+import { byNaturalOrder } from './wording.ts'
 
 export interface Lane {
   readonly name: string
@@ -12,7 +12,7 @@ export interface Lane {
   readonly height: number
 }
 
-export interface Layout {
+export interface LaneLayout {
   readonly lanes: readonly Lane[]
   /** By the id of an operation. */
   readonly callLanes: readonly (Lane | undefined)[]
@@ -24,13 +24,13 @@ const clientLanesMax = 12
 const objectLanesMax = 16
 const groupGap = 8
 
-export function padded({ startMs, endMs }: Span, fraction: number = 0.08): Span {
+export function padded({ startMs, endMs }: TimeSpan, fraction: number = 0.08): TimeSpan {
   const marginMs = Math.max((endMs - startMs) * fraction, spanMsMin)
   return { startMs: startMs - marginMs, endMs: endMs + marginMs }
 }
 
 /** The shortest span that has all the times. */
-export function spanOf(times: readonly number[]): Span {
+export function spanOf(times: readonly number[]): TimeSpan {
   const [first = 0] = times
   return {
     startMs: times.reduce((a, b) => Math.min(a, b), first),
@@ -39,7 +39,7 @@ export function spanOf(times: readonly number[]): Span {
 }
 
 /** Scales `view` around `atMs`, which keeps its place. */
-export function zoomed(view: Span, factor: number, atMs: number, whole: Span): Span {
+export function zoomed(view: TimeSpan, factor: number, atMs: number, whole: TimeSpan): TimeSpan {
   const scale = Math.max(factor, spanMsMin / (view.endMs - view.startMs))
   if (scale > 1 && scale * (view.endMs - view.startMs) >= whole.endMs - whole.startMs) return whole
   return { startMs: atMs - (atMs - view.startMs) * scale, endMs: atMs + (view.endMs - atMs) * scale }
@@ -49,7 +49,12 @@ export function zoomed(view: Span, factor: number, atMs: number, whole: Span): S
  * A view in which a step, the given times and its nearest neighbours can be told apart. An election waits for
  * 300 ms and then votes in 1 ms, so no single scale would do. `view` is kept while it is good enough.
  */
-export function following(view: Span, atMs: number, times: readonly number[], steps: readonly Step[]): Span {
+export function following(
+  view: TimeSpan,
+  atMs: number,
+  times: readonly number[],
+  steps: readonly TraceStep[],
+): TimeSpan {
   const distance = (otherMs: number): number => Math.abs(otherMs - atMs)
   const near = [...new Set(steps.map((step) => step.atMs))].sort((a, b) => distance(a) - distance(b))
   const reachMs = Math.max(30 * distance(near[2] ?? atMs), 1)
@@ -66,7 +71,7 @@ export function following(view: Span, atMs: number, times: readonly number[], st
 
 /** At most `count` round times, and the decimal places of a second that they need. */
 export function ticksOf(
-  { startMs, endMs }: Span,
+  { startMs, endMs }: TimeSpan,
   count: number,
 ): { readonly times: readonly number[]; readonly digits: number } {
   const leastMs = (endMs - startMs) / count
@@ -82,7 +87,7 @@ export function ticksOf(
   }
 }
 
-export function layoutOf(trace: Trace): Layout {
+export function laneLayoutOf(trace: Trace): LaneLayout {
   const kinds = kindsOf(trace)
   const rankOf = (name: string): number =>
     ['member', 'candidate', 'other', 'pod'].indexOf(kinds.get(name) ?? 'other')
@@ -91,8 +96,11 @@ export function layoutOf(trace: Trace): Layout {
   )
   const groups = [
     ...trace.groups,
-    { name: '', processes: rest.sort((a, b) => rankOf(a) - rankOf(b) || byName(a, b)) },
-    { name: '', processes: [...kinds.keys()].filter((name) => kinds.get(name) === 'object').sort(byName) },
+    { name: '', processes: rest.sort((a, b) => rankOf(a) - rankOf(b) || byNaturalOrder(a, b)) },
+    {
+      name: '',
+      processes: [...kinds.keys()].filter((name) => kinds.get(name) === 'object').sort(byNaturalOrder),
+    },
   ]
   const heights = {
     member: trace.groups.length > 1 ? 26 : kinds.size > 5 ? 42 : 56,
@@ -173,7 +181,7 @@ function clientRows(trace: Trace): readonly ClientRow[] {
   }
   const ranked = [...byClient.values()].flat().sort((a, b) => a.distanceMs - b.distanceMs)
   const others = { client: 'others', ids: ranked.splice(clientLanesMax).flatMap(({ ids }) => ids) }
-  return [...ranked.sort((a, b) => byName(a.client, b.client)), others, otherKeys].filter(
+  return [...ranked.sort((a, b) => byNaturalOrder(a.client, b.client)), others, otherKeys].filter(
     ({ ids }) => ids.length > 0,
   )
 }

@@ -3,7 +3,7 @@
 export type Tone = 'good' | 'warn' | 'bad' | 'plain'
 
 /** `0.4 ms`, `72 ms`, `1.2 s`, `5 min`. */
-export function duration(ms: number): string {
+export function describeDuration(ms: number): string {
   if (ms >= 7_200_000) return `${Math.round(ms / 3_600_000)} h`
   if (ms >= 180_000) return `${Math.round(ms / 60_000)} min`
   if (ms >= 999.5) return `${(ms / 1000).toFixed(ms < 10_000 ? 1 : 0)} s`
@@ -31,12 +31,12 @@ export function moment(atMs: number, digits: number = 4): string {
 
 /** `m1, m2 and m3`, without repetitions. */
 export function listed(names: readonly string[]): string {
-  const all = [...new Set(names)].sort(byName)
+  const all = [...new Set(names)].sort(byNaturalOrder)
   return all.length < 2 ? (all[0] ?? 'nobody') : `${all.slice(0, -1).join(', ')} and ${all.at(-1)}`
 }
 
 /** Puts m2 before m10. */
-export function byName(one: string, other: string): number {
+export function byNaturalOrder(one: string, other: string): number {
   const padded = (name: string): string => name.replace(/\d+/g, (digits) => digits.padStart(9, '0'))
   return one === other ? 0 : padded(one) < padded(other) ? -1 : 1
 }

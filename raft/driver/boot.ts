@@ -13,7 +13,7 @@
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { StateMachine } from '../state-machine.ts'
 import { initialConfState } from '../conf-change.ts'
-import type { Restored } from '../raw-node.ts'
+import type { RestoredState } from '../raw-node.ts'
 import { initialState } from '../raw-node.ts'
 import type { LogPosition, MemberId } from '../types.ts'
 import type { RecoveredWal } from '../wal/recovery.ts'
@@ -25,7 +25,7 @@ export function reconcile(options: {
   readonly applied: ReturnType<StateMachine['applied']>
   readonly voters: readonly MemberId[]
   readonly directory: string
-}): Restored {
+}): RestoredState {
   const { recovered, applied, voters, directory } = options
   const confState = applied.confState ?? initialConfState(voters)
   if (!recovered) {

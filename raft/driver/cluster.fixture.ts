@@ -22,7 +22,7 @@ const smallTuning: Partial<RaftTuning> = {
   heldLogBytes: 500,
 }
 
-export class SimMember {
+export class SimRaftMember {
   readonly cluster: SimCluster
   readonly member: RaftMember
   readonly machine: SimMachine
@@ -128,7 +128,7 @@ export class SimCluster {
   readonly tuning: Partial<RaftTuning>
   /** Protocol level overrides, by member name. */
   readonly levels: Readonly<Record<string, number>>
-  readonly members: readonly SimMember[]
+  readonly members: readonly SimRaftMember[]
   /** Commands acknowledged to the client, in order. */
   readonly acknowledged: string[] = []
   readonly ackTimesMs: number[] = []
@@ -150,17 +150,17 @@ export class SimCluster {
       const name = `m${i + 1}`
       return { id: toMemberId(`000000000000000${i + 1}`), name, peerAddress: { host: name, port: 2380 } }
     })
-    this.members = members.map((member) => new SimMember(this, member))
+    this.members = members.map((member) => new SimRaftMember(this, member))
     for (const member of this.members) member.start()
   }
 
-  leader(): SimMember | undefined {
+  leader(): SimRaftMember | undefined {
     const leaders = this.members.filter((member) => member.isLeader)
     return leaders.sort((a, b) => (b.node?.status().term ?? 0) - (a.node?.status().term ?? 0))[0]
   }
 
   /** Waits for a leader that has committed in its term, and returns it. */
-  async awaitLeader(timeoutMs = 5000): Promise<SimMember> {
+  async awaitLeader(timeoutMs = 5000): Promise<SimRaftMember> {
     const isReady = () =>
       this.leader()
         ?.node?.status()
@@ -176,7 +176,7 @@ export class SimCluster {
   }
 
   /** Proposes one command, by default to the leader. Returns false if it was not accepted. */
-  send(to: SimMember | undefined = this.leader()): boolean {
+  send(to: SimRaftMember | undefined = this.leader()): boolean {
     this.#lastCommand += 1
     const text = `c${this.#lastCommand}`
     const result = to?.node?.propose(new TextEncoder().encode(text))
@@ -186,7 +186,7 @@ export class SimCluster {
   }
 
   /** Acknowledges each command whose entry is applied with the index and term it was proposed at. */
-  applied(member: SimMember, entries: readonly AppliedEntry[]): void {
+  applied(member: SimRaftMember, entries: readonly AppliedEntry[]): void {
     if (!member.isLeader) return
     for (const { entry } of entries) {
       const key = `${entry.index}/${entry.term}`
@@ -208,7 +208,7 @@ export class SimCluster {
   }
 
   /** Silently drops all traffic to and from a member. */
-  isolate(member: SimMember): void {
+  isolate(member: SimRaftMember): void {
     for (const other of this.members) {
       if (other === member) continue
       this.world.network.links.cut(member.member.name, other.member.name)

@@ -38,7 +38,7 @@ import type {
 import type { DiskWrite, RawNode, Ready } from '../raw-node.ts'
 import type { StateMachine } from '../state-machine.ts'
 import type { HandshakeRules } from '../transport/handshake.ts'
-import { Transport, type TransportOptions } from '../transport/transport.ts'
+import { PeerTransport, type TransportOptions } from '../transport/transport.ts'
 import type { LogIndex, MemberId } from '../types.ts'
 import type { Wal } from '../wal/wal.ts'
 import { ActivityRecorder } from './activity.ts'
@@ -48,15 +48,15 @@ import { diskStateOf } from './disk-state.ts'
 import { PeerRpc, isDriverMessage } from './peer-rpc.ts'
 import type { ForwardRoute } from './forwarding.ts'
 import { ForkGuard } from './fork-guard.ts'
-import type { Identity } from './identity.ts'
+import type { RaftIdentity } from './identity.ts'
 import { HeldMessages } from './held-messages.ts'
 import { LeadershipReport } from './leadership-report.ts'
 import { MembershipWatch } from './membership-watch.ts'
 import { createRoundTripMetric, type RaftMetrics } from './metrics.ts'
-import { Reads } from './reads.ts'
+import { ReadIndexRequests } from './reads.ts'
 import { SilentPeers } from './silent-peers.ts'
 import { Snapshots } from './snapshots.ts'
-import { statusOf } from './status.ts'
+import { raftStatusOf } from './status.ts'
 import { TickTimer } from './tick-timer.ts'
 import { mostCaughtUp, Transfers } from './transfers.ts'
 import { TurnRecorder } from './turn-recorder.ts'
@@ -73,7 +73,7 @@ export interface DriverParts {
   readonly tuning: RaftTuning
   readonly core: RawNode
   readonly wal: Wal
-  readonly identity: Pick<Identity, 'fork' | 'setFork'>
+  readonly identity: Pick<RaftIdentity, 'fork' | 'setFork'>
   readonly members: readonly RaftMember[]
   readonly stateMachine: StateMachine
   readonly metrics: RaftMetrics
@@ -85,7 +85,7 @@ export interface DriverParts {
   readonly onSend?: ((messages: readonly WireMessage[]) => void) | undefined
 }
 
-export class Driver implements RaftNode {
+export class RaftDriver implements RaftNode {
   readonly id: MemberId
   readonly bulkWork: BulkWork
   /** The protocol level last announced by each peer. */
@@ -95,12 +95,12 @@ export class Driver implements RaftNode {
   readonly #tasks: TaskGroup
   readonly #tickTimer: TickTimer
   // Communication with the peers.
-  readonly #transport: Transport
+  readonly #transport: PeerTransport
   readonly #membership: MembershipWatch
   readonly #forkGuard: ForkGuard
   readonly #messagesAfterSync = new HeldMessages()
   // The owner's calls that wait for a result.
-  readonly #reads: Reads
+  readonly #reads: ReadIndexRequests
   readonly #rpc: PeerRpc
   readonly #transfers: Transfers
   // Truncating the log, and serving the peers that are behind it.
@@ -138,7 +138,7 @@ export class Driver implements RaftNode {
     this.#tasks = new TaskGroup((error) => this.#fatal(error))
     this.#tickTimer = new TickTimer(clock, tuning.heartbeatMs / 2, () => this.#run(() => this.#tick()))
     this.#transfers = new Transfers(clock)
-    this.#reads = new Reads(clock, () => stretchMs(tuning.readTimeoutMs, core.slowdown))
+    this.#reads = new ReadIndexRequests(clock, () => stretchMs(tuning.readTimeoutMs, core.slowdown))
     this.#rpc = new PeerRpc({
       self: this.id,
       clock,
@@ -197,9 +197,9 @@ export class Driver implements RaftNode {
     })
   }
 
-  #createTransport(): Transport {
+  #createTransport(): PeerTransport {
     const { transport, handshake, platform } = this.#parts
-    return new Transport({
+    return new PeerTransport({
       ...transport,
       rules: {
         ...handshake,
@@ -341,7 +341,7 @@ export class Driver implements RaftNode {
   }
 
   status(): RaftStatus {
-    return statusOf(this.#core, {
+    return raftStatusOf(this.#core, {
       nowMs: this.#nowMs(),
       latencies: this.#parts.wal.latencies,
       history: this.#report.history,

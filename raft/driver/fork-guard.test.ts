@@ -5,7 +5,7 @@ import { seededRandom } from '../../lib/platform/random.ts'
 import { initialConfState } from '../conf-change.ts'
 import type { WireMessage } from '../message.ts'
 import { initialState, RawNode } from '../raw-node.ts'
-import { decodeMessages, encodeMessages } from '../transport/codec.ts'
+import { decodeRaftMessages, encodeRaftMessages } from '../transport/codec.ts'
 import { type Entry, toLogIndex, toMemberId, toTerm } from '../types.ts'
 import { ForkGuard } from './fork-guard.ts'
 import { coreOptions, defaultTuning } from './tuning.ts'
@@ -54,7 +54,7 @@ function member({ commitIndex = 4, level = 3 } = {}) {
     onFork: ({ index }) => events.push(`halts at ${index}`),
   })
   const receive = (...frame: readonly WireMessage[]): string => {
-    guard.receive(decodeMessages(encodeMessages(frame), envelope(0)), () => events.push('delivers'))
+    guard.receive(decodeRaftMessages(encodeRaftMessages(frame), envelope(0)), () => events.push('delivers'))
     return events.splice(0).join() || 'ignores'
   }
   return { core, guard, receive }

@@ -16,7 +16,7 @@
  */
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import type { Log } from '../../lib/platform/log.ts'
-import { extendLineage, findFork, firstDifference, type History, lineageFrom } from '../lineage.ts'
+import { extendLineage, findFork, firstDifference, type LineageHistory, lineageFrom } from '../lineage.ts'
 import type { AppendRequest, DriverMessage, HistoryAnnouncement, Message, WireMessage } from '../message.ts'
 import type { Fork } from '../raft-node.ts'
 import type { RawNode } from '../raw-node.ts'
@@ -195,7 +195,7 @@ export class ForkGuard {
     return { type: 'history', from: core.id, to, term, isLeader, ...this.#history() }
   }
 
-  #history(): History {
+  #history(): LineageHistory {
     const { core, stateMachine } = this.#options
     const { log } = core.status()
     const applied = stateMachine.applied()

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { ForwardResult } from '../raft-node.ts'
 import { toMemberId, toTerm } from '../types.ts'
-import { SimCluster, type SimMember } from './cluster.fixture.ts'
+import { SimCluster, type SimRaftMember } from './cluster.fixture.ts'
 import { Forwarding, type ForwardRoute } from './forwarding.ts'
 
 const command = (text: string) => new TextEncoder().encode(text)
@@ -16,7 +16,7 @@ async function withFollower(seed: bigint) {
   return { cluster, leader, follower, other }
 }
 
-function propose(member: SimMember, text: string): ForwardResult[] {
+function propose(member: SimRaftMember, text: string): ForwardResult[] {
   const results: ForwardResult[] = []
   member.node?.proposeOrForward(command(text), (result) => results.push(result))
   return results

@@ -4,7 +4,7 @@ import { FilesError } from '../../lib/platform/files.ts'
 import { seededRandom } from '../../lib/platform/random.ts'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { toMemberId } from '../types.ts'
-import { Identity } from './identity.ts'
+import { RaftIdentity } from './identity.ts'
 
 void t.test('a peer is remembered only after it is written to disk', (t) => {
   const world = new SimWorld(1n)
@@ -19,7 +19,8 @@ void t.test('a peer is remembered only after it is written to disk', (t) => {
   }
   const peer = toMemberId('00000000000000bb')
   const options = { random: seededRandom(1n), directory: '/data', clusterId: 'c0ffee' }
-  const open = () => Identity.open({ ...options, disk: breaking, memberId: toMemberId('00000000000000aa') })
+  const open = () =>
+    RaftIdentity.open({ ...options, disk: breaking, memberId: toMemberId('00000000000000aa') })
   const identity = open()
   isBroken = true
   t.throws(() => identity.rememberStore(peer, 'first'), { code: 'EIO' })

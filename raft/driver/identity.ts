@@ -25,7 +25,7 @@ interface IdentityFile {
   readonly fork?: Fork | undefined
 }
 
-export class Identity {
+export class RaftIdentity {
   readonly #disk: Disk
   readonly #path: string
   #file: IdentityFile
@@ -43,7 +43,7 @@ export class Identity {
     readonly directory: string
     readonly clusterId: string
     readonly memberId: MemberId
-  }): Identity {
+  }): RaftIdentity {
     const { disk, directory, clusterId, memberId } = options
     const path = `${directory}/raft.json`
     const found = read(disk, path)
@@ -58,7 +58,7 @@ export class Identity {
         isInitialised: false,
         peers: {},
       }
-      const identity = new Identity(disk, path, fresh)
+      const identity = new RaftIdentity(disk, path, fresh)
       identity.#write(fresh)
       return identity
     }
@@ -69,7 +69,7 @@ export class Identity {
           `${found.memberId} of cluster ${found.clusterId}. Check the data directory, the member's name and the cluster token.`,
       )
     }
-    return new Identity(disk, path, found)
+    return new RaftIdentity(disk, path, found)
   }
 
   get storeUuid(): string {

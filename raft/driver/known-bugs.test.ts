@@ -1,7 +1,7 @@
 /** Tests complete members for disk, snapshot and network bugs of other implementations (store/README.md). */
 import t from 'tap'
 import { seededRandom } from '../../lib/platform/random.ts'
-import { SimCluster, type SimMember } from './cluster.fixture.ts'
+import { SimCluster, type SimRaftMember } from './cluster.fixture.ts'
 
 // Cluster simulations can be slow on a busy machine.
 t.setTimeout(120_000)
@@ -12,7 +12,7 @@ function cutBetween(cluster: SimCluster, a: number, b: number): void {
 }
 
 /** Counts the elections won by these members. */
-function electionsWon(members: readonly SimMember[]): number {
+function electionsWon(members: readonly SimRaftMember[]): number {
   return members.flatMap(({ changes }) => changes.filter(({ role }) => role === 'leader')).length
 }
 

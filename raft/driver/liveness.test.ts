@@ -5,11 +5,11 @@ import type { Clock } from '../../lib/platform/clock.ts'
 import type { FrameConnection } from '../../lib/platform/network.ts'
 import { RawCluster } from '../raw-cluster.fixture.ts'
 import { toMemberId } from '../types.ts'
-import { SimCluster, type SimMember } from './cluster.fixture.ts'
+import { SimCluster, type SimRaftMember } from './cluster.fixture.ts'
 
 t.setTimeout(120_000)
 
-function others(cluster: SimCluster, than: SimMember): readonly SimMember[] {
+function others(cluster: SimCluster, than: SimRaftMember): readonly SimRaftMember[] {
   return cluster.members.filter((member) => member !== than)
 }
 

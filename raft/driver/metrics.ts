@@ -1,15 +1,15 @@
 /** Prometheus metrics for Raft. */
-import type { Counter, Gauge, Histogram, Metrics } from '../../lib/platform/metrics.ts'
+import type { MetricCounter, Gauge, Histogram, Metrics } from '../../lib/platform/metrics.ts'
 
 export interface RaftMetrics {
-  readonly leadershipChanges: Counter
+  readonly leadershipChanges: MetricCounter
   readonly term: Gauge
   readonly isLeader: Gauge
   readonly hasLeader: Gauge
   readonly commitIndex: Gauge
   readonly appliedIndex: Gauge
-  readonly proposals: Counter
-  readonly lostFrames: Counter
+  readonly proposals: MetricCounter
+  readonly lostFrames: MetricCounter
   readonly fsyncSeconds: Histogram
 }
 

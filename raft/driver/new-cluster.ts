@@ -15,7 +15,7 @@ import { assert } from '../../lib/platform/assert.ts'
 import type { ConfChange, SingleChange } from '../conf-change.ts'
 import { changeMembership, decodeConfChange, encodeConfChange } from '../conf-change.ts'
 import * as joint from '../quorum/joint.ts'
-import type { Restored } from '../raw-node.ts'
+import type { RestoredState } from '../raw-node.ts'
 import type { ConfState, Entry, LogIndex, MemberId } from '../types.ts'
 import { toLogIndex, toTerm } from '../types.ts'
 
@@ -40,7 +40,7 @@ export interface NewClusterOptions {
 
 /** Computes the entries that make `self` the only member. Pure. */
 export function planNewCluster(
-  restored: Restored,
+  restored: RestoredState,
   self: MemberId,
   contextOf: NewClusterOptions['contextOf'],
 ): NewClusterPlan {
@@ -57,7 +57,7 @@ export function planNewCluster(
 }
 
 /** Returns the core's initial state with the plan applied. The caller must persist it first. */
-export function withPlan(restored: Restored, { entries, lastIndex }: NewClusterPlan): Restored {
+export function withPlan(restored: RestoredState, { entries, lastIndex }: NewClusterPlan): RestoredState {
   const last = entries.at(-1)
   const hardState = last
     ? { term: last.term, vote: undefined, commitIndex: last.index }
@@ -66,7 +66,7 @@ export function withPlan(restored: Restored, { entries, lastIndex }: NewClusterP
 }
 
 /** The membership once the whole log is applied. */
-function confStateAtEnd({ confState, entries, appliedIndex }: Restored): ConfState {
+function confStateAtEnd({ confState, entries, appliedIndex }: RestoredState): ConfState {
   let conf = confState
   for (const entry of entries) {
     if (entry.kind === 'conf-change' && entry.index > appliedIndex)

@@ -4,7 +4,7 @@ import type { Address, TlsIdentity } from '../../lib/platform/network.ts'
 import { drawIncarnation } from '../lineage.ts'
 import type { RaftMember, RaftNode } from '../raft-node.ts'
 import { RawNode } from '../raw-node.ts'
-import type { Restored } from '../raw-node.ts'
+import type { RestoredState } from '../raw-node.ts'
 import type { StateMachine } from '../state-machine.ts'
 import { protocolLevel } from '../transport/handshake.ts'
 import type { MemberId } from '../types.ts'
@@ -13,8 +13,8 @@ import { WalError } from '../wal/recovery.ts'
 import { Wal, type WalOptions } from '../wal/wal.ts'
 import { reconcile } from './boot.ts'
 import type { DriverParts, RaftPlatform } from './driver.ts'
-import { Driver } from './driver.ts'
-import { Identity } from './identity.ts'
+import { RaftDriver } from './driver.ts'
+import { RaftIdentity } from './identity.ts'
 import { createRaftMetrics } from './metrics.ts'
 import type { NewClusterOptions } from './new-cluster.ts'
 import { planNewCluster, withPlan } from './new-cluster.ts'
@@ -68,9 +68,9 @@ export async function openRaftNode(options: RaftNodeOptions): Promise<RaftNode> 
   const lock = disk.lock(directory)
   const walFailure = deferred<Error>()
   let wal: Wal | undefined
-  let driver: Driver | undefined
+  let driver: RaftDriver | undefined
   try {
-    const identity = Identity.open({ disk, random, directory, clusterId, memberId: id })
+    const identity = RaftIdentity.open({ disk, random, directory, clusterId, memberId: id })
     wal = openWal(options, {
       directory,
       segmentBytes: tuning.walSegmentBytes,
@@ -118,8 +118,8 @@ function restore(
     wal,
     identity,
     directory,
-  }: { readonly wal: Wal; readonly identity: Identity; readonly directory: string },
-): Restored {
+  }: { readonly wal: Wal; readonly identity: RaftIdentity; readonly directory: string },
+): RestoredState {
   const given = options.initialVoters ?? options.members.map((member) => member.id)
   const voters = identity.settleVoters(given, { hasTerm: (wal.recovered?.hardState.term ?? 0) > 0 })
   const applied = options.stateMachine.applied()
@@ -134,11 +134,11 @@ function createDriver(
   parts: {
     readonly tuning: RaftTuning
     readonly wal: Wal
-    readonly identity: Identity
-    readonly restored: Restored
+    readonly identity: RaftIdentity
+    readonly restored: RestoredState
     readonly release: () => void
   },
-): Driver {
+): RaftDriver {
   const { platform, id, members, stateMachine } = options
   const { tuning, wal, identity, restored, release } = parts
   const settings: ConstructorParameters<typeof RawNode>[0] = {
@@ -169,7 +169,7 @@ function createDriver(
     rememberStore: (peer: MemberId, storeUuid: string) => identity.rememberStore(peer, storeUuid),
   }
   const transport = transportSettings(options, tuning)
-  return new Driver({
+  return new RaftDriver({
     platform,
     tuning,
     core: traced ?? new RawNode(settings),
@@ -207,8 +207,12 @@ function transportSettings(options: RaftNodeOptions, tuning: RaftTuning): Driver
  */
 async function prepare(
   { id, newCluster }: RaftNodeOptions,
-  { wal, identity, found }: { readonly wal: Wal; readonly identity: Identity; readonly found: Restored },
-): Promise<Restored> {
+  {
+    wal,
+    identity,
+    found,
+  }: { readonly wal: Wal; readonly identity: RaftIdentity; readonly found: RestoredState },
+): Promise<RestoredState> {
   await new Promise<void>((resolve) => {
     if (wal.recovered) wal.confirm(resolve)
     else wal.mark({ index: toLogIndex(0), term: toTerm(0) }, resolve)

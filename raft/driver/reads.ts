@@ -14,7 +14,7 @@ interface Batch {
   readonly sinceMs: number
 }
 
-export class Reads {
+export class ReadIndexRequests {
   readonly #clock: Clock
   readonly #timeoutMs: () => number
   #gathering: Done[] = []

@@ -13,18 +13,18 @@
  * and wire on either side. At most `windowChunks` chunks are unacknowledged.
  */
 import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
-import { showValue } from '../../lib/platform/encoding/msgpack.ts'
+import { describeDecoded } from '../../lib/platform/encoding/msgpack.ts'
 import type { SnapshotMeta } from '../state-machine.ts'
 import {
-  bytes,
+  expectBytes,
   decodeConfState,
   encodeConfState,
   FrameError,
-  list,
-  number,
-  pack,
-  text,
-  unpack,
+  expectList,
+  expectNumber,
+  packValue,
+  expectText,
+  unpackValue,
 } from '../transport/codec.ts'
 import type { Term } from '../types.ts'
 import { toLogIndex, toTerm } from '../types.ts'
@@ -48,7 +48,7 @@ export type SnapshotFrame =
       readonly id: string
     }
   | { readonly type: 'resume'; readonly id: string; readonly senderTerm: Term }
-  /** `number` is the first missing chunk. */
+  /** `expectNumber` is the first missing chunk. */
   | { readonly type: 'resumed'; readonly number: number }
   | { readonly type: 'chunk'; readonly number: number; readonly data: Uint8Array }
   | { readonly type: 'end'; readonly chunks: number }
@@ -61,60 +61,60 @@ export function encodeSnapshotFrame(frame: SnapshotFrame): Uint8Array {
   switch (frame.type) {
     case 'begin': {
       const { index, term, confState } = frame.meta
-      return pack(['begin', frame.senderTerm, index, term, encodeConfState(confState), frame.id])
+      return packValue(['begin', frame.senderTerm, index, term, encodeConfState(confState), frame.id])
     }
     case 'resume':
-      return pack(['resume', frame.id, frame.senderTerm])
+      return packValue(['resume', frame.id, frame.senderTerm])
     case 'resumed':
-      return pack(['resumed', frame.number])
+      return packValue(['resumed', frame.number])
     case 'chunk':
-      return pack(['chunk', frame.number, crc32c(frame.data), frame.data])
+      return packValue(['chunk', frame.number, crc32c(frame.data), frame.data])
     case 'end':
-      return pack(['end', frame.chunks])
+      return packValue(['end', frame.chunks])
     case 'ack':
-      return pack(['ack', frame.number])
+      return packValue(['ack', frame.number])
     case 'installing':
     case 'installed':
-      return pack([frame.type])
+      return packValue([frame.type])
     case 'refused':
-      return pack(['refused', frame.reason])
+      return packValue(['refused', frame.reason])
   }
 }
 
 /** @throws FrameError on a malformed frame or a checksum mismatch */
 export function decodeSnapshotFrame(frame: Uint8Array): SnapshotFrame {
-  const f = list(unpack(frame))
+  const f = expectList(unpackValue(frame))
   switch (f[0]) {
     case 'begin': {
       const meta = {
-        index: toLogIndex(number(f[2])),
-        term: toTerm(number(f[3])),
+        index: toLogIndex(expectNumber(f[2])),
+        term: toTerm(expectNumber(f[3])),
         confState: decodeConfState(f[4]),
       }
-      const id = f[5] === undefined ? '' : text(f[5])
-      return { type: 'begin', senderTerm: toTerm(number(f[1])), meta, id }
+      const id = f[5] === undefined ? '' : expectText(f[5])
+      return { type: 'begin', senderTerm: toTerm(expectNumber(f[1])), meta, id }
     }
     case 'resume':
-      return { type: 'resume', id: text(f[1]), senderTerm: toTerm(number(f[2])) }
+      return { type: 'resume', id: expectText(f[1]), senderTerm: toTerm(expectNumber(f[2])) }
     case 'resumed':
-      return { type: 'resumed', number: number(f[1]) }
+      return { type: 'resumed', number: expectNumber(f[1]) }
     case 'chunk': {
-      const data = bytes(f[3])
-      if (crc32c(data) !== number(f[2]))
-        throw new FrameError(`snapshot chunk ${number(f[1])} fails its checksum`)
-      return { type: 'chunk', number: number(f[1]), data }
+      const data = expectBytes(f[3])
+      if (crc32c(data) !== expectNumber(f[2]))
+        throw new FrameError(`snapshot chunk ${expectNumber(f[1])} fails its checksum`)
+      return { type: 'chunk', number: expectNumber(f[1]), data }
     }
     case 'end':
-      return { type: 'end', chunks: number(f[1]) }
+      return { type: 'end', chunks: expectNumber(f[1]) }
     case 'ack':
-      return { type: 'ack', number: number(f[1]) }
+      return { type: 'ack', number: expectNumber(f[1]) }
     case 'installing':
       return { type: 'installing' }
     case 'installed':
       return { type: 'installed' }
     case 'refused':
-      return { type: 'refused', reason: text(f[1]) }
+      return { type: 'refused', reason: expectText(f[1]) }
     default:
-      throw new FrameError(`unknown snapshot frame ${showValue(f[0])}`)
+      throw new FrameError(`unknown snapshot frame ${describeDecoded(f[0])}`)
   }
 }

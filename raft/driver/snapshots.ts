@@ -7,7 +7,7 @@ import type { Platform } from '../../lib/platform/platform.ts'
 import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import type { RawNode } from '../raw-node.ts'
 import type { SnapshotMeta, StateMachine } from '../state-machine.ts'
-import type { Transport } from '../transport/transport.ts'
+import type { PeerTransport } from '../transport/transport.ts'
 import type { LogIndex, MemberId } from '../types.ts'
 import type { Wal } from '../wal/wal.ts'
 import type { ForkGuard } from './fork-guard.ts'
@@ -21,7 +21,7 @@ interface SnapshotParts {
   readonly core: RawNode
   readonly wal: Wal
   readonly stateMachine: StateMachine
-  readonly transport: Transport
+  readonly transport: PeerTransport
   readonly forkGuard: Pick<ForkGuard, 'mayFollow'>
   readonly tasks: TaskGroup
   /** Runs a call into the core, followed by a driver turn. */

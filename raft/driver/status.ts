@@ -12,7 +12,7 @@ interface StatusSources {
   readonly peerLevels: () => RaftStatus['peerLevels']
 }
 
-export function statusOf(core: RawNode, sources: StatusSources): RaftStatus {
+export function raftStatusOf(core: RawNode, sources: StatusSources): RaftStatus {
   const { nowMs, latencies, history, connectedMs, peerLevels } = sources
   const { term, role, leaderId, confState, log } = core.status()
   return {

@@ -2,8 +2,8 @@
 import t from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
 import type { FrameConnection } from '../../lib/platform/network.ts'
-import { list, pack, unpack } from '../transport/codec.ts'
-import { SimCluster, type SimMember } from './cluster.fixture.ts'
+import { expectList, packValue, unpackValue } from '../transport/codec.ts'
+import { SimCluster, type SimRaftMember } from './cluster.fixture.ts'
 
 t.setTimeout(120_000)
 
@@ -12,7 +12,7 @@ function termOf(cluster: SimCluster): number {
 }
 
 /** The heartbeats per second that one follower is sent while `during` runs. */
-async function heartbeatRate(leader: SimMember, during: () => Promise<void>): Promise<number> {
+async function heartbeatRate(leader: SimRaftMember, during: () => Promise<void>): Promise<number> {
   const { world } = leader.cluster
   const count = () => Object.values(leader.node?.activity().sent ?? {})[0]?.heartbeat ?? 0
   const before = count()
@@ -44,7 +44,7 @@ function withoutTiming(connection: FrameConnection): FrameConnection {
   const send = connection.send.bind(connection)
   const strip = (cells: unknown) =>
     Array.isArray(cells) && (cells[0] === 4 || cells[0] === 5) ? cells.slice(0, 4) : cells
-  connection.send = (frame) => send(pack(list(unpack(frame)).map(strip)))
+  connection.send = (frame) => send(packValue(expectList(unpackValue(frame)).map(strip)))
   return connection
 }
 

@@ -41,13 +41,13 @@ export type Cause =
     }
   | { readonly type: 'read-index-response' | 'install' | 'other' }
 
-export type TraceEvent = { readonly member: MemberId } & (
+export type DriverTraceEvent = { readonly member: MemberId } & (
   | { readonly cause: Cause; readonly state: TracedState }
   /** Vote requests, votes and acknowledgements, as they leave. */
   | { readonly sent: readonly Message[] }
 )
 
-type Trace = (event: TraceEvent) => void
+type Trace = (event: DriverTraceEvent) => void
 
 export class TracedNode extends RawNode {
   readonly #trace: Trace

@@ -7,7 +7,7 @@
  * its own campaign after granting a vote. An idle leader's failure takes up to `idleHeartbeatMs` longer to
  * notice, which still lets a write complete within a second. `timing.ts` stretches all of these when needed.
  */
-import type { CoreOptions } from '../state.ts'
+import type { RaftCoreOptions } from '../state.ts'
 
 export interface RaftTuning {
   readonly heartbeatMs: number
@@ -82,7 +82,7 @@ export function completeTuning(given: Partial<RaftTuning> | undefined): RaftTuni
   return tuning
 }
 
-export function coreOptions(tuning: RaftTuning): CoreOptions {
+export function coreOptions(tuning: RaftTuning): RaftCoreOptions {
   const { heartbeatMs, electionTimeoutMs, maxMessageBytes, maxInflightMessages } = tuning
   const { maxInflightBytes, maxUncommittedBytes, maxApplyBytes } = tuning
   return {

@@ -4,7 +4,7 @@ import { arrowsOf } from '../../lib/trace/arrows.ts'
 import { beliefsAt } from '../../lib/trace/beliefs.ts'
 import type { TraceEvent } from '../../lib/trace/events.ts'
 import { failoversOf } from '../../lib/trace/failovers.ts'
-import { stepsOf } from '../../lib/trace/steps.ts'
+import { traceStepsOf } from '../../lib/trace/steps.ts'
 import { emptyTrace } from '../../lib/trace/trace.ts'
 import { SimCluster } from './cluster.fixture.ts'
 import { turnsMax } from './turn-recorder.ts'
@@ -20,7 +20,7 @@ async function setUp(size = 3) {
   await cluster.load(500, 10)
   const trace = { ...emptyTrace, events }
   const story = () =>
-    stepsOf(trace)
+    traceStepsOf(trace)
       .map(({ text }) => text)
       .join('\n')
   return { cluster, leader, followers: cluster.members.filter((one) => one !== leader), events, trace, story }

@@ -2,8 +2,13 @@
  * Records a member's turns for the player (`lib/trace/`). In production it records only elections: from the
  * first change or vote until the new term has committed a write. Any other turn costs a few comparisons.
  */
-import type { Recorder } from '../../lib/platform/recorder.ts'
-import { isElectionMessage, type MemberState, type Message, type RaftTurn } from '../../lib/trace/events.ts'
+import type { ElectionRecorder } from '../../lib/platform/recorder.ts'
+import {
+  isElectionMessage,
+  type TracedMemberState,
+  type TracedMessage,
+  type RaftTurn,
+} from '../../lib/trace/events.ts'
 import type { RaftLog } from '../log.ts'
 import type { WireMessage } from '../message.ts'
 import type { RawNode, Ready } from '../raw-node.ts'
@@ -15,15 +20,15 @@ export const turnsMax = 48
 const termsMax = 6
 
 export class TurnRecorder {
-  readonly #recorder: Recorder
+  readonly #recorder: ElectionRecorder
   readonly #core: RawNode
   readonly #nameOf: (id: MemberId) => string
   /** The turn in progress, if it is being recorded. */
   #turn:
     | {
         readonly atMs: number
-        readonly received: Message[]
-        readonly sent: Message[]
+        readonly received: TracedMessage[]
+        readonly sent: TracedMessage[]
         readonly reasons: string[]
         read?: RaftTurn['read']
       }
@@ -32,14 +37,14 @@ export class TurnRecorder {
    * `electing` lasts until a term's first commit, and `resuming` until the next commit of that term's leader.
    */
   #phase: 'electing' | 'resuming' | 'steady' = 'electing'
-  #last: MemberState | undefined
+  #last: TracedMemberState | undefined
   #confState: ConfState | undefined
   #leaderId: MemberId | undefined
   #contactMs: number | undefined
   #round: ReadRound | undefined
   #turns = 0
 
-  constructor(recorder: Recorder, core: RawNode, nameOf: (id: MemberId) => string) {
+  constructor(recorder: ElectionRecorder, core: RawNode, nameOf: (id: MemberId) => string) {
     this.#recorder = recorder
     this.#core = core
     this.#nameOf = nameOf
@@ -148,7 +153,7 @@ export class TurnRecorder {
     return log.lastIndex !== this.#last.lastIndex || log.stableIndex !== this.#last.stableIndex
   }
 
-  #state(): MemberState {
+  #state(): TracedMemberState {
     const { role, term, vote, leaderId, confState, log } = this.#core.status()
     const nameOf = this.#nameOf
     return {
@@ -177,14 +182,14 @@ function phaseOf({
   term,
   terms,
   commitIndex,
-}: MemberState): 'electing' | 'resuming' | 'steady' {
+}: TracedMemberState): 'electing' | 'resuming' | 'steady' {
   const [firstIndex = 0, lastTerm] = terms.at(-1) ?? []
   if (leader === undefined || lastTerm !== term || commitIndex < firstIndex) return 'electing'
   return role === 'leader' && commitIndex === firstIndex ? 'resuming' : 'steady'
 }
 
 /** Terms never decrease along a log, so a binary search finds where each begins. */
-function lastTermsOf(log: RaftLog): MemberState['terms'] {
+function lastTermsOf(log: RaftLog): TracedMemberState['terms'] {
   const terms: [number, number][] = []
   const oldest = Math.max(1, log.firstIndex - 1)
   for (let high: number = log.lastIndex; high >= oldest && terms.length < termsMax; high -= 1) {
@@ -200,7 +205,7 @@ function lastTermsOf(log: RaftLog): MemberState['terms'] {
 }
 
 /** Undefined for the messages between drivers. The data of entries is never recorded. */
-function fieldsOf(message: WireMessage): Partial<Message> | undefined {
+function fieldsOf(message: WireMessage): Partial<TracedMessage> | undefined {
   switch (message.type) {
     case 'vote':
       return {

@@ -1,6 +1,6 @@
 /** A model of one member's WAL and state machine checkpoint: what the Raft core may assume about storage. */
 import { assert } from '../../lib/platform/assert.ts'
-import { type DiskWrite, initialState, type Restored } from '../raw-node.ts'
+import { type DiskWrite, initialState, type RestoredState } from '../raw-node.ts'
 import type { SnapshotMeta } from '../state-machine.ts'
 import { type ConfState, type Entry, type HardState, type LogPosition, toLogIndex } from '../types.ts'
 import type { WalRecord } from '../wal/records.ts'
@@ -29,7 +29,7 @@ export class ModelDisk {
   }
 
   /** The state that a restart would read from this disk. */
-  get restored(): Restored {
+  get restored(): RestoredState {
     const { index: appliedIndex, confState } = this.checkpoint
     return {
       hardState: this.#hardState,

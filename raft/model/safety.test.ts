@@ -3,7 +3,7 @@ import { initialConfState } from '../conf-change.ts'
 import { type RaftRole, toLogIndex, toMemberId, toTerm } from '../index.ts'
 import type { WireMessage } from '../message.ts'
 import type { WalRecord } from '../wal/records.ts'
-import { type MemberState, RaftSafety } from './safety.ts'
+import { type ObservedMemberState, RaftSafety } from './safety.ts'
 
 const confState = initialConfState(['a', 'b', 'c'].map(toMemberId))
 const zero = { index: toLogIndex(0), term: toTerm(0) }
@@ -47,7 +47,7 @@ type Trace = readonly (readonly [member: string, event: Event])[]
 function detectorsOf(story: Trace): readonly string[] {
   const found = new Set<string>()
   const safety = new RaftSafety((checker) => found.add(checker))
-  const beliefs = new Map<string, MemberState>()
+  const beliefs = new Map<string, ObservedMemberState>()
   for (const [
     name,
     { role = 'follower', term = 1, last = 1, commit = 0, applied = 0, records = [], sent = [] },

@@ -15,17 +15,17 @@ import type { RawNode } from '../raw-node.ts'
 import type { HardState } from '../types.ts'
 import type { WalRecord } from '../wal/records.ts'
 
-export type MemberState = Pick<
+export type ObservedMemberState = Pick<
   RaftStatus,
   'id' | 'role' | 'term' | 'commitIndex' | 'appliedIndex' | 'lastIndex' | 'confState'
 >
 
 /** What one event did to one member. */
-export interface Step {
+export interface MemberTransition {
   readonly name: string
   /** Undefined at the first step after a start. */
-  readonly before: MemberState | undefined
-  readonly after: MemberState
+  readonly before: ObservedMemberState | undefined
+  readonly after: ObservedMemberState
   /** What has become durable in its WAL. */
   readonly records: readonly WalRecord[]
   /** The index up to which its state machine is durable. */
@@ -74,7 +74,7 @@ export class RaftSafety {
     return this.#committed.length - 1
   }
 
-  observe(step: Step): void {
+  observe(step: MemberTransition): void {
     const disk = this.#diskOf(step.after.id)
     for (const record of step.records) this.#store(step.name, disk, record)
     this.#checkCheckpoint(step, disk)
@@ -98,7 +98,7 @@ export class RaftSafety {
   }
 
   /** Checks the match index that a leader has for one of its peers. */
-  checkMatch({ name, after: { term } }: Step, id: MemberId, index: number): void {
+  checkMatch({ name, after: { term } }: MemberTransition, id: MemberId, index: number): void {
     if (!this.#holds(id, { term, index }))
       this.#violate(
         'commit rule',
@@ -180,7 +180,7 @@ export class RaftSafety {
     }
   }
 
-  #checkCheckpoint({ name, checkpointIndex }: Step, disk: Disk): void {
+  #checkCheckpoint({ name, checkpointIndex }: MemberTransition, disk: Disk): void {
     if (checkpointIndex < disk.checkpointIndex)
       this.#violate(
         'durability',
@@ -194,7 +194,7 @@ export class RaftSafety {
   }
 
   /** A running member loses no state, and a restarted one loses no durable state. */
-  #checkMemory({ name, before, after }: Step, disk: Disk): void {
+  #checkMemory({ name, before, after }: MemberTransition, disk: Disk): void {
     if (!before) {
       if (after.term < disk.term || after.lastIndex < disk.log.length - 1)
         this.#violate(
@@ -208,7 +208,7 @@ export class RaftSafety {
         this.#violate('monotonicity', `the ${field} of ${name} fell from ${before[field]} to ${after[field]}`)
   }
 
-  #checkLeader({ name, before, after }: Step, disk: Disk): void {
+  #checkLeader({ name, before, after }: MemberTransition, disk: Disk): void {
     const { id, term, confState } = after
     if (before?.role === 'leader' && before.term === term) {
       if (after.lastIndex < before.lastIndex)
@@ -237,7 +237,7 @@ export class RaftSafety {
    * Checks an advance of the commit index. It uses the state before the event, because the event that commits
    * may also apply a membership change and end the leadership.
    */
-  #checkCommit({ name, before, after }: Step): void {
+  #checkCommit({ name, before, after }: MemberTransition): void {
     const { commitIndex } = after
     const { term, confState } = before?.role === 'leader' ? before : after
     const leader = this.#leaders.get(term)
@@ -295,7 +295,7 @@ export class RaftSafety {
   }
 }
 
-export function memberStateOf(core: RawNode): MemberState {
+export function memberStateOf(core: RawNode): ObservedMemberState {
   const { role, term, confState, log } = core.status()
   const { commitIndex, appliedIndex, lastIndex } = log
   return { id: core.id, role: role.kind, term, commitIndex, appliedIndex, lastIndex, confState }

@@ -27,14 +27,14 @@ export function isJoint(conf: ConfState): boolean {
 
 /** The highest index that a quorum has on disk. */
 export function committedIndex(conf: ConfState, matchIndexOf: (id: MemberId) => LogIndex): LogIndex {
-  const incoming = majority.committedIndex(conf.voters, matchIndexOf)
-  const outgoing = majority.committedIndex(conf.votersOutgoing, matchIndexOf)
+  const incoming = majority.highestMatchedIndex(conf.voters, matchIndexOf)
+  const outgoing = majority.highestMatchedIndex(conf.votersOutgoing, matchIndexOf)
   return toLogIndex(Math.min(incoming, outgoing))
 }
 
 export function voteResult(conf: ConfState, voteOf: (id: MemberId) => boolean | undefined): VoteResult {
-  const incoming = majority.voteResult(conf.voters, voteOf)
-  const outgoing = majority.voteResult(conf.votersOutgoing, voteOf)
+  const incoming = majority.tallyVotes(conf.voters, voteOf)
+  const outgoing = majority.tallyVotes(conf.votersOutgoing, voteOf)
   if (incoming === 'lost' || outgoing === 'lost') return 'lost'
   return incoming === 'won' && outgoing === 'won' ? 'won' : 'pending'
 }

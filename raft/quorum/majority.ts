@@ -16,7 +16,7 @@ function majorityOf(count: number): number {
 }
 
 /** The highest index that a majority has reached; Infinity if there are no voters. */
-export function committedIndex(
+export function highestMatchedIndex(
   voters: readonly MemberId[],
   matchIndexOf: (id: MemberId) => LogIndex,
 ): LogIndex {
@@ -26,7 +26,7 @@ export function committedIndex(
 }
 
 /** Tallies one vote per voter. `voteOf` returns undefined for a voter that has not responded. */
-export function voteResult(
+export function tallyVotes(
   voters: readonly MemberId[],
   voteOf: (id: MemberId) => boolean | undefined,
 ): VoteResult {

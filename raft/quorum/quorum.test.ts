@@ -29,7 +29,7 @@ void t.test('the committed index is the highest that more than half have reached
   fc.assert(
     fc.property(someIds, indexes, (voters, values) => {
       if (voters.length === 0) return
-      t.equal(majority.committedIndex(voters, lookup(values)), slowCommitted(voters, values))
+      t.equal(majority.highestMatchedIndex(voters, lookup(values)), slowCommitted(voters, values))
     }),
     { numRuns: runs(100) },
   )
@@ -60,7 +60,7 @@ void t.test(
         const isWon = granted * 2 > voters.length
         const isLost = (granted + open) * 2 <= voters.length
         const expected = isWon ? 'won' : isLost ? 'lost' : 'pending'
-        t.equal(majority.voteResult(voters, voteOf), expected)
+        t.equal(majority.tallyVotes(voters, voteOf), expected)
       }),
       { numRuns: runs(100) },
     )

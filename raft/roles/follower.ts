@@ -11,7 +11,7 @@ import type { AppendRequest, Heartbeat, Message, TimeoutNow } from '../message.t
 import { receiveReadIndex, retryForwarded } from '../read-index.ts'
 import { stepSnapshot } from '../snapshot.ts'
 import type { FollowerRole, RaftState } from '../state.ts'
-import { drawElectionTimeout, termOf } from '../state.ts'
+import { drawElectionTimeout, entryTermAt } from '../state.ts'
 import type { Entry, LogPosition } from '../types.ts'
 import { toLogIndex } from '../types.ts'
 
@@ -115,7 +115,7 @@ function afterCommit(
   const { commitIndex } = state.log
   const { prevIndex, prevTerm, entries } = message
   if (prevIndex >= commitIndex) return { prev: { index: prevIndex, term: prevTerm }, entries }
-  const prev = { index: commitIndex, term: termOf(state.log, commitIndex) }
+  const prev = { index: commitIndex, term: entryTermAt(state.log, commitIndex) }
   return { prev, entries: entries.filter((entry) => entry.index > commitIndex) }
 }
 

@@ -5,7 +5,7 @@ import { runs } from '../../lib/platform/testing/runs.ts'
 import type { Message, WireMessage } from '../message.ts'
 import type { Entry } from '../types.ts'
 import { toLogIndex, toMemberId, toTerm } from '../types.ts'
-import { decodeMessages, encodeMessages, FrameError, pack } from './codec.ts'
+import { decodeRaftMessages, encodeRaftMessages, FrameError, packValue } from './codec.ts'
 import {
   decodeHelloResponse,
   decodeHello,
@@ -109,7 +109,7 @@ function plain(messages: readonly WireMessage[]): unknown {
 void t.test('every message round-trips through the codec', async (t) => {
   fc.assert(
     fc.property(fc.array(message, { maxLength: 5 }), (messages) => {
-      const decoded = decodeMessages(encodeMessages(messages), ends)
+      const decoded = decodeRaftMessages(encodeRaftMessages(messages), ends)
       t.same(plain(decoded), plain(messages))
       for (const m of decoded)
         if (m.type === 'append') for (const { data } of m.entries) t.notOk(Buffer.isBuffer(data))
@@ -128,14 +128,14 @@ void t.test('a snapshot announcement keeps its membership', async (t) => {
   }
   const meta = { index: toLogIndex(7), term: toTerm(3), confState }
   const sent: Message = { ...ends, type: 'snapshot', term: toTerm(4), meta }
-  t.same(decodeMessages(encodeMessages([sent]), ends), [sent])
+  t.same(decodeRaftMessages(encodeRaftMessages([sent]), ends), [sent])
 })
 
 void t.test('any malformed frame is rejected with a FrameError', async (t) => {
   let refused = 0
   const attempt = (frame: Uint8Array) => {
     try {
-      decodeMessages(frame, ends)
+      decodeRaftMessages(frame, ends)
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
       refused += 1
@@ -148,7 +148,7 @@ void t.test('any malformed frame is rejected with a FrameError', async (t) => {
       fc.nat(),
       fc.nat({ max: 7 }),
       (messages, where, bit) => {
-        const frame = encodeMessages(messages).slice()
+        const frame = encodeRaftMessages(messages).slice()
         const at = where % frame.length
         frame[at] = (frame[at] ?? 0) ^ (1 << bit)
         attempt(frame)
@@ -165,7 +165,7 @@ void t.test('any malformed frame is rejected with a FrameError', async (t) => {
     [[{ toString: 1, valueOf: 1 }, 1]],
     [[2, { toString: 1, valueOf: 1 }, 0]],
   ])
-    attempt(pack(value))
+    attempt(packValue(value))
   t.ok(refused > 50)
 })
 
@@ -198,7 +198,7 @@ void t.test(
     t.same(decodeHello(encodeHello(hello)), hello)
     t.equal(checkHello(rules, hello), undefined)
     t.equal(levels.get(ends.from), 3)
-    const old = pack(['skedia-raft', 1, 'c1', ends.from, ends.to, 'store-1', 'raft'])
+    const old = packValue(['skedia-raft', 1, 'c1', ends.from, ends.to, 'store-1', 'raft'])
     t.match(decodeHello(old), { level: 1, address: undefined }, 'a missing level defaults to 1')
     const why = (changed: object) => checkHello(rules, { ...hello, ...changed })?.reason
     t.match(why({ clusterId: 'c2' }), /belongs to cluster c2/)
@@ -211,10 +211,10 @@ void t.test(
     t.match(removed, { reason: /was removed from the cluster/, isRemoved: true })
     if (removed) t.throws(() => decodeHelloResponse(encodeRefusal(removed)), /was removed from the cluster/)
     t.throws(
-      () => decodeHello(pack(['skedia-raft', 2, '', '', '', '', 'raft'])),
+      () => decodeHello(packValue(['skedia-raft', 2, '', '', '', '', 'raft'])),
       /uses raft protocol 2, but this member uses 1/,
     )
-    t.throws(() => decodeHello(pack(['hello'])), /not a Skedia/)
+    t.throws(() => decodeHello(packValue(['hello'])), /not a Skedia/)
   },
 )
 
@@ -232,7 +232,7 @@ void t.test('a single-term append round-trips, including large numbers', async (
         }),
       )
       const sent: Message = { ...ends, type: 'append', ...rest, entries }
-      const read = decodeMessages(encodeMessages([sent]), ends)
+      const read = decodeRaftMessages(encodeRaftMessages([sent]), ends)
       assert.deepEqual(plain(read), plain([sent]))
     }),
     { numRuns: runs(100) },
@@ -240,7 +240,7 @@ void t.test('a single-term append round-trips, including large numbers', async (
 })
 
 t.test('a vote request of 0.3.0 has no commit position', (t) => {
-  t.match(decodeMessages(pack([[6, 2, true, false, 7, 1]]), ends), [
+  t.match(decodeRaftMessages(packValue([[6, 2, true, false, 7, 1]]), ends), [
     { lastIndex: 7, commitIndex: 0, commitTerm: 0 },
   ])
   t.end()

@@ -7,9 +7,9 @@
  * `useRecords: false` keeps each frame decodable even if earlier frames were lost.
  */
 import { messageOf } from '../../lib/platform/assert.ts'
-import { createPackr, showValue } from '../../lib/platform/encoding/msgpack.ts'
+import { createPackr, describeDecoded } from '../../lib/platform/encoding/msgpack.ts'
 import type { Epoch } from '../lineage.ts'
-import type { Envelope, Forwarded, HeartbeatTiming, VoteRequest, WireMessage } from '../message.ts'
+import type { MessageEnvelope, Forwarded, HeartbeatTiming, VoteRequest, WireMessage } from '../message.ts'
 import type { ConfState, Entry, EntryKind, LogIndex, MemberId, Term } from '../types.ts'
 import { toLogIndex, toMemberId, toTerm } from '../types.ts'
 import { encodeAppends } from './append-frame.ts'
@@ -27,12 +27,12 @@ const kinds: readonly EntryKind[] = ['normal', 'empty', 'conf-change']
 const packr = createPackr()
 
 /** Encodes a plain value as msgpack. */
-export function pack(value: unknown): Uint8Array {
+export function packValue(value: unknown): Uint8Array {
   return packr.pack(value)
 }
 
 /** @throws FrameError */
-export function unpack(frame: Uint8Array): unknown {
+export function unpackValue(frame: Uint8Array): unknown {
   // Decode from a plain Uint8Array so that byte fields are not Buffers, whose `slice` does not copy.
   const view = new Uint8Array(frame.buffer, frame.byteOffset, frame.byteLength)
   try {
@@ -43,8 +43,8 @@ export function unpack(frame: Uint8Array): unknown {
 }
 
 /** Encodes messages with the same sender and receiver as one frame. */
-export function encodeMessages(messages: readonly WireMessage[]): Uint8Array {
-  return encodeAppends(messages) ?? pack(messages.map(encodeMessage))
+export function encodeRaftMessages(messages: readonly WireMessage[]): Uint8Array {
+  return encodeAppends(messages) ?? packValue(messages.map(encodeMessage))
 }
 
 function encodeMessage(m: WireMessage): readonly unknown[] {
@@ -118,11 +118,11 @@ function encodeEntries(entries: readonly Entry[]): readonly unknown[] {
  * The messages of a frame that `from` sent to `to`. Entry data are views into `frame`.
  * @throws FrameError
  */
-export function decodeMessages(
+export function decodeRaftMessages(
   frame: Uint8Array,
   ends: { from: MemberId; to: MemberId },
 ): readonly WireMessage[] {
-  return list(unpack(frame)).map((value) => decodeMessage(list(value), ends))
+  return expectList(unpackValue(frame)).map((value) => decodeMessage(expectList(value), ends))
 }
 
 /**
@@ -164,14 +164,14 @@ function decodeMessage(f: readonly unknown[], ends: { from: MemberId; to: Member
     case 10:
       return { type: 'timeout-now', from, to, term: sent }
     case 11:
-      return { type: 'read-index', from, to, term: sent, requestId: number(f[2]) }
+      return { type: 'read-index', from, to, term: sent, requestId: expectNumber(f[2]) }
     case 12:
       return {
         type: 'read-index-response',
         from,
         to,
         term: sent,
-        requestId: number(f[2]),
+        requestId: expectNumber(f[2]),
         index: index(f[3]),
       }
     default:
@@ -179,21 +179,29 @@ function decodeMessage(f: readonly unknown[], ends: { from: MemberId; to: Member
   }
 }
 
-function decodeHeartbeat(f: readonly unknown[], { from, to }: Omit<Envelope, 'term'>): WireMessage {
-  const cells = f.length > 4 ? f.slice(4, 7).map(number) : undefined
+function decodeHeartbeat(f: readonly unknown[], { from, to }: Omit<MessageEnvelope, 'term'>): WireMessage {
+  const cells = f.length > 4 ? f.slice(4, 7).map(expectNumber) : undefined
   const [sentMs = 0, slowdown = 1, quietMs = 0] = cells ?? []
   const sent = term(f[1])
   if (f[0] === 4) {
     const timing = cells && { sentMs, slowdown, quietMs }
-    return { type: 'heartbeat', from, to, term: sent, commitIndex: index(f[2]), readId: number(f[3]), timing }
+    return {
+      type: 'heartbeat',
+      from,
+      to,
+      term: sent,
+      commitIndex: index(f[2]),
+      readId: expectNumber(f[3]),
+      timing,
+    }
   }
-  const readId = number(f[2])
+  const readId = expectNumber(f[2])
   const commitIndex = index(f[3])
   const timing = cells && { sentMs, slowdown }
   return { type: 'heartbeat-response', from, to, term: sent, readId, commitIndex, timing }
 }
 
-function decodeRareMessage(f: readonly unknown[], envelope: Envelope): WireMessage {
+function decodeRareMessage(f: readonly unknown[], envelope: MessageEnvelope): WireMessage {
   const { from, to, term: sent } = envelope
   switch (f[0]) {
     case 6:
@@ -229,22 +237,36 @@ function decodeRareMessage(f: readonly unknown[], envelope: Envelope): WireMessa
         meta: { index: index(f[2]), term: term(f[3]), confState: decodeConfState(f[4]) },
       }
     case 13:
-      return { type: 'forward', from, to, term: sent, requestId: number(f[2]), data: bytes(f[3]) }
+      return { type: 'forward', from, to, term: sent, requestId: expectNumber(f[2]), data: expectBytes(f[3]) }
     case 14:
       return {
         type: 'forwarded',
         from,
         to,
         term: sent,
-        requestId: number(f[2]),
+        requestId: expectNumber(f[2]),
         result: decodeProposeResult(f),
       }
     case 15:
-      return { type: 'peer-request', from, to, term: sent, requestId: number(f[2]), data: bytes(f[3]) }
+      return {
+        type: 'peer-request',
+        from,
+        to,
+        term: sent,
+        requestId: expectNumber(f[2]),
+        data: expectBytes(f[3]),
+      }
     case 16:
-      return { type: 'peer-response', from, to, term: sent, requestId: number(f[2]), data: bytes(f[3]) }
+      return {
+        type: 'peer-response',
+        from,
+        to,
+        term: sent,
+        requestId: expectNumber(f[2]),
+        data: expectBytes(f[3]),
+      }
     case 17: {
-      const lineage = list(f[4]).map(decodeEpoch)
+      const lineage = expectList(f[4]).map(decodeEpoch)
       return {
         type: 'history',
         from,
@@ -258,27 +280,27 @@ function decodeRareMessage(f: readonly unknown[], envelope: Envelope): WireMessa
     case 18:
       return { type: 'history-request', from, to, term: sent }
     default:
-      throw new FrameError(`unknown message type ${showValue(f[0])}`)
+      throw new FrameError(`unknown message type ${describeDecoded(f[0])}`)
   }
 }
 
 function decodeEpoch(value: unknown): Epoch {
-  const f = list(value)
-  return { index: index(f[0]), term: term(f[1]), incarnation: number(f[2]) }
+  const f = expectList(value)
+  return { index: index(f[0]), term: term(f[1]), incarnation: expectNumber(f[2]) }
 }
 
 function decodeEntries(f: readonly unknown[]): readonly Entry[] {
   const prevIndex = index(f[2])
   const terms = f[5]
   const codes = f[6]
-  return list(f[7]).map((data, i): Entry => {
-    const kind = kinds[Array.isArray(codes) ? number(codes[i]) : number(codes)]
+  return expectList(f[7]).map((data, i): Entry => {
+    const kind = kinds[Array.isArray(codes) ? expectNumber(codes[i]) : expectNumber(codes)]
     if (!kind) throw new FrameError('unknown entry kind')
     return {
       index: toLogIndex(prevIndex + 1 + i),
       term: term(Array.isArray(terms) ? terms[i] : terms),
       kind,
-      data: bytes(data),
+      data: expectBytes(data),
     }
   })
 }
@@ -292,9 +314,9 @@ function encodeProposeResult(result: Forwarded['result']): readonly unknown[] {
 
 function decodeProposeResult(f: readonly unknown[]): Forwarded['result'] {
   if (flag(f[3])) return { accepted: true, term: term(f[4]), index: index(f[5]) }
-  const reason = refusals[number(f[4])]
+  const reason = refusals[expectNumber(f[4])]
   if (!reason) throw new FrameError('unknown rejection reason')
-  const leaderId = text(f[5])
+  const leaderId = expectText(f[5])
   return { accepted: false, reason, leaderId: leaderId === '' ? undefined : toMemberId(leaderId) }
 }
 
@@ -305,7 +327,7 @@ export function encodeConfState(conf: ConfState): readonly unknown[] {
 
 /** @throws FrameError */
 export function decodeConfState(value: unknown): ConfState {
-  const f = list(value)
+  const f = expectList(value)
   return {
     voters: ids(f[0]),
     votersOutgoing: ids(f[1]),
@@ -315,36 +337,37 @@ export function decodeConfState(value: unknown): ConfState {
   }
 }
 
-export function list(value: unknown): readonly unknown[] {
+export function expectList(value: unknown): readonly unknown[] {
   if (!Array.isArray(value)) throw new FrameError(`expected a list, found ${typeof value}`)
   return value
 }
 
-export function number(value: unknown): number {
+export function expectNumber(value: unknown): number {
   if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) {
-    throw new FrameError(`expected a non-negative integer, found ${showValue(value)}`)
+    throw new FrameError(`expected a non-negative integer, found ${describeDecoded(value)}`)
   }
   return value
 }
 
-export function text(value: unknown): string {
+export function expectText(value: unknown): string {
   if (typeof value !== 'string') throw new FrameError(`expected a string, found ${typeof value}`)
   return value
 }
 
-export function bytes(value: unknown): Uint8Array {
+export function expectBytes(value: unknown): Uint8Array {
   if (!(value instanceof Uint8Array)) throw new FrameError(`expected bytes, found ${typeof value}`)
   return value
 }
 
 function flag(value: unknown): boolean {
-  if (typeof value !== 'boolean') throw new FrameError(`expected true or false, found ${showValue(value)}`)
+  if (typeof value !== 'boolean')
+    throw new FrameError(`expected true or false, found ${describeDecoded(value)}`)
   return value
 }
 
 function ids(value: unknown): readonly MemberId[] {
-  return list(value).map((id) => toMemberId(text(id)))
+  return expectList(value).map((id) => toMemberId(expectText(id)))
 }
 
-const term = (value: unknown): Term => toTerm(number(value))
-const index = (value: unknown): LogIndex => toLogIndex(number(value))
+const term = (value: unknown): Term => toTerm(expectNumber(value))
+const index = (value: unknown): LogIndex => toLogIndex(expectNumber(value))

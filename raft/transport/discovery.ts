@@ -6,7 +6,7 @@ import type { Clock } from '../../lib/platform/clock.ts'
 import { withDeadline } from '../../lib/platform/clock.ts'
 import type { Address, Network, TlsIdentity } from '../../lib/platform/network.ts'
 import { formatAddress } from '../../lib/platform/network.ts'
-import { bytes, FrameError, list, pack, unpack } from './codec.ts'
+import { expectBytes, FrameError, expectList, packValue, unpackValue } from './codec.ts'
 import { frameBytesMax, nextFrame } from './frames.ts'
 
 const version = 1
@@ -14,7 +14,7 @@ const word = 'skedia-members'
 
 export function isDiscoveryRequest(frame: Uint8Array): boolean {
   try {
-    const value = unpack(frame)
+    const value = unpackValue(frame)
     return Array.isArray(value) && value[0] === word
   } catch {
     return false
@@ -22,7 +22,7 @@ export function isDiscoveryRequest(frame: Uint8Array): boolean {
 }
 
 export function sendDiscoveryResponse(payload: Uint8Array): Uint8Array {
-  return pack([word, version, payload])
+  return packValue([word, version, payload])
 }
 
 export interface DiscoveryOptions {
@@ -42,16 +42,16 @@ export async function discoverMembers(options: DiscoveryOptions): Promise<Uint8A
     const attempted = `fetching the member list from ${formatAddress(address)}`
     const response = await withDeadline({ clock, timeoutMs, attempted }, (deadline) => {
       const frame = nextFrame(connection, deadline)
-      connection.send(pack([word, version]))
+      connection.send(packValue([word, version]))
       return frame
     })
-    const cells = list(unpack(response))
+    const cells = expectList(unpackValue(response))
     if (cells[0] !== word) {
       throw new FrameError(
         `${formatAddress(address)} did not return a member list: its release may be too old`,
       )
     }
-    return bytes(cells[2])
+    return expectBytes(cells[2])
   } finally {
     connection.close()
   }

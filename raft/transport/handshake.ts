@@ -9,9 +9,9 @@
 import type { Address } from '../../lib/platform/network.ts'
 import type { MemberId } from '../types.ts'
 import { toMemberId } from '../types.ts'
-import { list, number, pack, text, unpack } from './codec.ts'
+import { expectList, expectNumber, packValue, expectText, unpackValue } from './codec.ts'
 
-export const protocolVersion = 1
+export const peerProtocolVersion = 1
 
 /** This release's protocol level, announced in every hello; see docs/decisions/upgrades.md. */
 export const protocolLevel = 3
@@ -19,7 +19,7 @@ export const protocolLevel = 3
 /** Snapshots use a separate connection so that they never delay Raft messages. */
 export type Channel = 'raft' | 'snapshot'
 
-export interface Hello {
+export interface PeerHello {
   readonly clusterId: string
   readonly from: MemberId
   readonly to: MemberId
@@ -31,7 +31,7 @@ export interface Hello {
   readonly address: Address | undefined
 }
 
-export interface Refusal {
+export interface HandshakeRefusal {
   readonly reason: string
   readonly isRemoved: boolean
   /**
@@ -46,7 +46,7 @@ export class HandshakeRefused extends Error {
   readonly code: 'E_RAFT_HANDSHAKE' | 'E_RAFT_OTHER_STORE'
   /** The refusal is permanent because this member was removed from the cluster. */
   readonly isRemoved: boolean
-  constructor(reason: string, options?: Omit<Refusal, 'reason'>) {
+  constructor(reason: string, options?: Omit<HandshakeRefusal, 'reason'>) {
     super(reason)
     this.name = 'HandshakeRefused'
     this.code = options?.hasOtherStore ? 'E_RAFT_OTHER_STORE' : 'E_RAFT_HANDSHAKE'
@@ -54,45 +54,55 @@ export class HandshakeRefused extends Error {
   }
 }
 
-export function encodeHello(hello: Hello): Uint8Array {
+export function encodeHello(hello: PeerHello): Uint8Array {
   const { clusterId, from, to, storeUuid, channel, level, address } = hello
   const hostAndPort = address ? [address.host, address.port] : null
-  return pack(['skedia-raft', protocolVersion, clusterId, from, to, storeUuid, channel, level, hostAndPort])
+  return packValue([
+    'skedia-raft',
+    peerProtocolVersion,
+    clusterId,
+    from,
+    to,
+    storeUuid,
+    channel,
+    level,
+    hostAndPort,
+  ])
 }
 
 /** @throws HandshakeRefused, FrameError */
-export function decodeHello(frame: Uint8Array): Hello {
-  const f = list(unpack(frame))
+export function decodeHello(frame: Uint8Array): PeerHello {
+  const f = expectList(unpackValue(frame))
   if (f[0] !== 'skedia-raft')
     throw new HandshakeRefused('this is not a Skedia raft port, or not a Skedia peer')
-  const version = number(f[1])
-  if (version !== protocolVersion) {
+  const version = expectNumber(f[1])
+  if (version !== peerProtocolVersion) {
     throw new HandshakeRefused(
-      `the peer uses raft protocol ${version}, but this member uses ${protocolVersion}`,
+      `the peer uses raft protocol ${version}, but this member uses ${peerProtocolVersion}`,
     )
   }
-  const channel = text(f[6])
+  const channel = expectText(f[6])
   if (channel !== 'raft' && channel !== 'snapshot') throw new HandshakeRefused(`unknown channel ${channel}`)
   return {
-    clusterId: text(f[2]),
-    from: toMemberId(text(f[3])),
-    to: toMemberId(text(f[4])),
-    storeUuid: text(f[5]),
+    clusterId: expectText(f[2]),
+    from: toMemberId(expectText(f[3])),
+    to: toMemberId(expectText(f[4])),
+    storeUuid: expectText(f[5]),
     channel,
-    level: f[7] === undefined ? 1 : number(f[7]),
-    address: Array.isArray(f[8]) ? { host: text(f[8][0]), port: number(f[8][1]) } : undefined,
+    level: f[7] === undefined ? 1 : expectNumber(f[7]),
+    address: Array.isArray(f[8]) ? { host: expectText(f[8][0]), port: expectNumber(f[8][1]) } : undefined,
   }
 }
 
-export function encodeRefusal({ reason, isRemoved, hasOtherStore = false }: Refusal): Uint8Array {
-  return pack(['refused', reason, isRemoved, hasOtherStore])
+export function encodeRefusal({ reason, isRemoved, hasOtherStore = false }: HandshakeRefusal): Uint8Array {
+  return packValue(['refused', reason, isRemoved, hasOtherStore])
 }
 
 /** Decodes the peer's response to a hello. @throws HandshakeRefused, FrameError */
-export function decodeHelloResponse(frame: Uint8Array): Hello {
-  const f = list(unpack(frame))
+export function decodeHelloResponse(frame: Uint8Array): PeerHello {
+  const f = expectList(unpackValue(frame))
   if (f[0] === 'refused')
-    throw new HandshakeRefused(text(f[1]), { isRemoved: f[2] === true, hasOtherStore: f[3] === true })
+    throw new HandshakeRefused(expectText(f[1]), { isRemoved: f[2] === true, hasOtherStore: f[3] === true })
   return decodeHello(frame)
 }
 
@@ -113,7 +123,7 @@ export interface HandshakeRules {
 }
 
 /** Returns the reason to refuse `hello`, if any. */
-export function checkHello(rules: HandshakeRules, hello: Hello): Refusal | undefined {
+export function checkHello(rules: HandshakeRules, hello: PeerHello): HandshakeRefusal | undefined {
   const { clusterId, from, to, storeUuid } = hello
   const refuse = (reason: string) => ({ reason, isRemoved: false })
   if (clusterId !== rules.clusterId) {

@@ -12,9 +12,9 @@ import type { WireMessage } from '../message.ts'
 import type { RaftMember } from '../raft-node.ts'
 import type { MemberId } from '../types.ts'
 import { areSameFrame } from './append-frame.ts'
-import { decodeMessages, encodeMessages, FrameError } from './codec.ts'
+import { decodeRaftMessages, encodeRaftMessages, FrameError } from './codec.ts'
 import { frameBytesMax } from './frames.ts'
-import type { Hello } from './handshake.ts'
+import type { PeerHello } from './handshake.ts'
 import { decodeHello, encodeHello, encodeRefusal, HandshakeRefused, checkHello } from './handshake.ts'
 import { sendDiscoveryResponse, isDiscoveryRequest } from './discovery.ts'
 import type { FrameKind, LinkOptions, LinkPeer } from './peer-link.ts'
@@ -44,7 +44,7 @@ export interface TransportOptions extends Omit<LinkOptions, 'peer' | 'onLost' | 
   readonly onGone: (id: MemberId) => void
 }
 
-export class Transport {
+export class PeerTransport {
   readonly #options: TransportOptions
   readonly #links = new Map<MemberId, { readonly link: PeerLink; readonly end: AbortController }>()
   /** Peers that connected before appearing in the applied configuration. */
@@ -155,7 +155,7 @@ export class Transport {
   #encode(messages: readonly WireMessage[]): Uint8Array {
     const last = this.#lastAppends
     if (last && areSameFrame(last.messages, messages)) return last.frame
-    const frame = encodeMessages(messages)
+    const frame = encodeRaftMessages(messages)
     if (messages[0]?.type === 'append') this.#lastAppends = { messages, frame }
     return frame
   }
@@ -249,7 +249,7 @@ export class Transport {
    * Dials back an unknown peer. A new member may send requests, notably for votes, before this member has
    * applied its addition, and it must get responses (dissertation 4.1).
    */
-  #dialBack({ from: id, address }: Hello): void {
+  #dialBack({ from: id, address }: PeerHello): void {
     if (!address) return
     this.#links.get(id)?.link.recordAnnouncement(address)
     if (this.#links.has(id) || this.#unknownPeers.size >= unknownPeersMax) return
@@ -264,7 +264,7 @@ export class Transport {
     this.#options.log.error('raft peer refused', { peer, reason })
   }
 
-  #readHello(connection: FrameConnection, frame: Uint8Array): Hello | undefined {
+  #readHello(connection: FrameConnection, frame: Uint8Array): PeerHello | undefined {
     try {
       return decodeHello(frame)
     } catch (error) {
@@ -282,7 +282,7 @@ export class Transport {
     this.#options.traffic?.received(from, frame.length)
     let messages: readonly WireMessage[]
     try {
-      messages = decodeMessages(frame, { from, to: rules.id })
+      messages = decodeRaftMessages(frame, { from, to: rules.id })
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
       log.error('raft connection closed: unreadable frame', { peer: from, error: error.message })

@@ -22,7 +22,7 @@ const segmentVersion = 2
 export const segmentHeaderBytes = 32
 /** The unit of the size field in the segment header. */
 export const sizeUnitBytes = 4096
-export const frameHeaderBytes = 16
+export const walFrameHeaderBytes = 16
 /** The size of the smallest frame, including padding. */
 const frameBytesMin = 24
 /** Writers never exceed this, so a larger length on disk indicates corruption. */
@@ -50,7 +50,7 @@ export type SegmentHeaderResult =
 
 export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
   const bytes = new Uint8Array(segmentHeaderBytes)
-  const view = viewOf(bytes)
+  const view = segmentViewOf(bytes)
   bytes.set(magic, 0)
   view.setUint16(8, segmentVersion, true)
   view.setUint16(10, Math.min(0xffff, Math.floor(header.sizeBytes / sizeUnitBytes)), true)
@@ -63,7 +63,7 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
 
 export function decodeSegmentHeader(bytes: Uint8Array): SegmentHeaderResult {
   if (bytes.length < segmentHeaderBytes) return { ok: false, reason: 'damaged' }
-  const view = viewOf(bytes)
+  const view = segmentViewOf(bytes)
   const isIntact = view.getUint32(28, true) === crc32c(bytes.subarray(0, 28))
   if (!isIntact || magic.some((byte, i) => bytes[i] !== byte)) return { ok: false, reason: 'damaged' }
   if (view.getUint16(8, true) > segmentVersion) return { ok: false, reason: 'newer-version' }
@@ -82,7 +82,7 @@ export function aligned(bytes: number): number {
 }
 
 /** A frame read from disk. `payload` is a view into the read buffer. */
-export interface Frame {
+export interface WalFrame {
   readonly payload: Uint8Array
   readonly previousCrc: number
   readonly ordinal: number
@@ -96,8 +96,8 @@ export function sealFrame(
   frame: Uint8Array,
   fields: { readonly previousCrc: number; readonly ordinal: number; readonly salt: number },
 ): number {
-  const view = viewOf(frame)
-  view.setUint32(0, frame.length - frameHeaderBytes, true)
+  const view = segmentViewOf(frame)
+  view.setUint32(0, frame.length - walFrameHeaderBytes, true)
   view.setUint32(4, fields.previousCrc, true)
   view.setUint32(8, fields.ordinal, true)
   const crc = frameCrc(frame, fields.salt)
@@ -110,28 +110,28 @@ export function frameHeaderAt(
   view: DataView,
   at: number,
 ): { readonly length: number; readonly previousCrc: number; readonly ordinal: number } | undefined {
-  if (at + frameHeaderBytes > view.byteLength) return undefined
+  if (at + walFrameHeaderBytes > view.byteLength) return undefined
   const length = view.getUint32(at, true)
   if (length === 0 || length > framePayloadBytesMax) return undefined
   return { length, previousCrc: view.getUint32(at + 4, true), ordinal: view.getUint32(at + 8, true) }
 }
 
 /** The intact frame at `at`, or undefined when there is none. */
-export function frameAt(segment: Uint8Array, at: number, salt: number): Frame | undefined {
-  const view = viewOf(segment)
+export function readFrameAt(segment: Uint8Array, at: number, salt: number): WalFrame | undefined {
+  const view = segmentViewOf(segment)
   const header = frameHeaderAt(view, at)
   if (!header) return undefined
   const { length, previousCrc, ordinal } = header
-  const end = at + frameHeaderBytes + length
+  const end = at + walFrameHeaderBytes + length
   if (end > segment.length) return undefined
   const frame = segment.subarray(at, end)
   const crc = view.getUint32(at + 12, true)
   if (crc !== frameCrc(frame, salt)) return undefined
-  return { payload: frame.subarray(frameHeaderBytes), previousCrc, ordinal, crc, end: aligned(end) }
+  return { payload: frame.subarray(walFrameHeaderBytes), previousCrc, ordinal, crc, end: aligned(end) }
 }
 
 function frameCrc(frame: Uint8Array, salt: number): number {
-  return crc32c(frame.subarray(frameHeaderBytes), crc32c(frame.subarray(0, 12), salt))
+  return crc32c(frame.subarray(walFrameHeaderBytes), crc32c(frame.subarray(0, 12), salt))
 }
 
 /**
@@ -142,11 +142,11 @@ export function findFrame(
   segment: Uint8Array,
   { from, ordinal, salt }: { readonly from: number; readonly ordinal: number; readonly salt: number },
 ): number | undefined {
-  const view = viewOf(segment)
-  for (let at = from; at + frameHeaderBytes < segment.length; at += 8) {
+  const view = segmentViewOf(segment)
+  for (let at = from; at + walFrameHeaderBytes < segment.length; at += 8) {
     const ahead = view.getUint32(at + 8, true) - ordinal
     const isPossible = ahead >= 0 && ahead * frameBytesMin <= at - from && view.getUint32(at, true) > 0
-    if (isPossible && frameAt(segment, at, salt)) return at
+    if (isPossible && readFrameAt(segment, at, salt)) return at
   }
   return undefined
 }
@@ -157,6 +157,6 @@ export function isZeroFrom(bytes: Uint8Array, from: number): boolean {
   return true
 }
 
-export function viewOf(bytes: Uint8Array): DataView {
+export function segmentViewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }

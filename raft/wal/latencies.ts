@@ -1,7 +1,7 @@
 /** Recent sync durations, for status and logs. */
 const kept = 1024
 
-export class Latencies {
+export class SyncLatencies {
   readonly #ring = new Float64Array(kept)
   #count = 0
 

@@ -14,7 +14,7 @@ import { assert } from '../../lib/platform/assert.ts'
 import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { Entry, EntryKind, HardState, LogPosition, Term } from '../types.ts'
 import { toLogIndex, toMemberId, toTerm } from '../types.ts'
-import { frameHeaderBytes, viewOf } from './frame.ts'
+import { walFrameHeaderBytes, segmentViewOf } from './frame.ts'
 
 export type WalRecord =
   | { readonly type: 'hard-state'; readonly hardState: HardState }
@@ -32,15 +32,15 @@ const keptBytesMax = tunable('WAL buffer bytes', 1024 * 1024, [1024])
 /** Builds one frame: 16 bytes reserved for the header, then records. */
 export class RecordWriter {
   #bytes = new Uint8Array(initialBytes)
-  #view = viewOf(this.#bytes)
-  #at = frameHeaderBytes
+  #view = segmentViewOf(this.#bytes)
+  #at = walFrameHeaderBytes
 
   get sizeBytes(): number {
     return this.#at
   }
 
   get isEmpty(): boolean {
-    return this.#at === frameHeaderBytes
+    return this.#at === walFrameHeaderBytes
   }
 
   /** The frame so far, valid until the next write or `clear`. */
@@ -51,10 +51,10 @@ export class RecordWriter {
   /** Resets the writer. A buffer that grew during a burst is released once frames are small again. */
   clear(): void {
     const isNeeded = this.#at > this.#bytes.length / 4
-    this.#at = frameHeaderBytes
+    this.#at = walFrameHeaderBytes
     if (this.#bytes.length <= keptBytesMax() || isNeeded) return
     this.#bytes = new Uint8Array(keptBytesMax())
-    this.#view = viewOf(this.#bytes)
+    this.#view = segmentViewOf(this.#bytes)
   }
 
   hardState(hardState: HardState): void {
@@ -89,7 +89,7 @@ export class RecordWriter {
 
   /** Adds all records of `other`. */
   append(other: RecordWriter): void {
-    const payload = other.frame().subarray(frameHeaderBytes)
+    const payload = other.frame().subarray(walFrameHeaderBytes)
     this.#reserve(payload.length)
     this.#bytes.set(payload, this.#at)
     this.#at += payload.length
@@ -115,7 +115,7 @@ export class RecordWriter {
     const grown = new Uint8Array(Math.max(this.#bytes.length * 2, this.#at + size))
     grown.set(this.#bytes.subarray(0, this.#at))
     this.#bytes = grown
-    this.#view = viewOf(grown)
+    this.#view = segmentViewOf(grown)
   }
 
   #u8(value: number): void {
@@ -143,7 +143,7 @@ export function decodeRecords(payload: Uint8Array): readonly WalRecord[] {
 }
 
 /** Returns an intact frame's entries in index order, without those that it overwrites itself. */
-export function entriesOf(payload: Uint8Array): readonly Entry[] {
+export function frameEntriesOf(payload: Uint8Array): readonly Entry[] {
   const entries: Entry[] = []
   for (const record of decodeRecords(payload)) {
     if (record.type !== 'entries') continue
@@ -190,7 +190,7 @@ class Reader {
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes
-    this.#view = viewOf(bytes)
+    this.#view = segmentViewOf(bytes)
   }
 
   get isAtEnd(): boolean {

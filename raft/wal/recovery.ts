@@ -15,11 +15,11 @@ import type { SegmentHeader } from './frame.ts'
 import {
   decodeSegmentHeader,
   findFrame,
-  frameAt,
+  readFrameAt,
   frameHeaderAt,
   isZeroFrom,
   segmentHeaderBytes,
-  viewOf,
+  segmentViewOf,
 } from './frame.ts'
 import type { FrameLocation } from './frame-index.ts'
 import type { WalRecord } from './records.ts'
@@ -212,7 +212,7 @@ function readFrames(segment: {
   let count = 0
   let lastIndex = 0
   for (;;) {
-    const frame = frameAt(bytes, at, header.salt)
+    const frame = readFrameAt(bytes, at, header.salt)
     if (!frame) return { end: { path, position: at, ordinal: count, crc: crc ?? 0, lastFrameAt }, lastIndex }
     if (frame.ordinal !== count || (crc !== undefined && frame.previousCrc !== crc)) {
       const predecessor =
@@ -261,7 +261,7 @@ function checkTail(bytes: Uint8Array, { salt }: SegmentHeader, end: FramesEnd): 
       `cannot read WAL segment ${path}: frame ${ordinal} at byte ${position} is damaged, and a valid frame follows at byte ${follower}, so this is not a torn write. ${remedy}`,
     )
   }
-  const torn = frameHeaderAt(viewOf(bytes), position)
+  const torn = frameHeaderAt(segmentViewOf(bytes), position)
   return torn?.ordinal === ordinal && torn.previousCrc === crc ? torn.length : 0
 }
 

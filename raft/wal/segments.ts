@@ -24,7 +24,7 @@ const zeros = new Uint8Array(1024 * 1024)
 const sparesMax = tunable('WAL spare segments', 4, [0, 1])
 const spareName = /\.spare$/
 
-export interface Segment {
+export interface WalSegment {
   readonly path: string
   readonly header: SegmentHeader
   readonly file: DiskFile
@@ -37,7 +37,7 @@ interface Preparation {
   readonly header: SegmentHeader
   filledBytes: number
   /** Set once the segment is ready. */
-  segment: Segment | undefined
+  segment: WalSegment | undefined
 }
 
 export interface SegmentAllocatorOptions {
@@ -56,7 +56,7 @@ export class SegmentAllocator {
     | {
         readonly sequence: number
         readonly sizeBytesMin: number
-        readonly use: (segment: Segment) => void
+        readonly use: (segment: WalSegment) => void
       }
     | undefined
   /** Files of the standard size that can be recycled. */
@@ -99,7 +99,7 @@ export class SegmentAllocator {
   }
 
   /** Calls `use` with the next segment, of at least `sizeBytesMin`, once it is durable. */
-  take(sequence: number, sizeBytesMin: number, use: (segment: Segment) => void): void {
+  take(sequence: number, sizeBytesMin: number, use: (segment: WalSegment) => void): void {
     this.#waiting = { sequence, sizeBytesMin, use }
     this.prepare(sequence, sizeBytesMin)
     this.#nextWrite()

@@ -7,7 +7,7 @@ import { runs } from '../../lib/platform/testing/runs.ts'
 import type { Entry, HardState } from '../types.ts'
 import { toLogIndex } from '../types.ts'
 import type { RecoveredWal } from './recovery.ts'
-import { entry, hard, Fixture, indexesOf } from './wal.fixture.ts'
+import { entry, hard, WalFixture, recoveredIndexesOf } from './wal.fixture.ts'
 
 // Randomized tests can exceed tap's default timeout on a busy machine.
 t.setTimeout(240_000 * runs(1))
@@ -69,7 +69,7 @@ function keysOf(entries: readonly Entry[]): readonly string[] {
 }
 
 /** Performs random appends at random times. Some overwrite a suffix of the log. */
-async function live(fixture: Fixture, model: Model, random: Random): Promise<void> {
+async function live(fixture: WalFixture, model: Model, random: Random): Promise<void> {
   for (let i = random.int(30); i >= 0; i -= 1) {
     const { length } = model.entries
     const keep = random.int(4) === 0 ? model.released + random.int(length - model.released + 1) : length
@@ -95,7 +95,7 @@ void t.test(
     await fc.assert(
       fc.asyncProperty(fc.bigInt({ min: 0n, max: (1n << 40n) - 1n }), async (seed) => {
         const random = seededRandom(seed)
-        const fixture = new Fixture(seed, 700)
+        const fixture = new WalFixture(seed, 700)
         const model = new Model()
         for (let epoch = 0; epoch < 4; epoch += 1) {
           await live(fixture, model, random)
@@ -106,7 +106,7 @@ void t.test(
           const { recovered } = fixture.wal
           assert(
             model.matches(recovered, durable),
-            () => `after write ${durable} was durable: found ${indexesOf(recovered).join()}`,
+            () => `after write ${durable} was durable: found ${recoveredIndexesOf(recovered).join()}`,
           )
           startCount += 1
         }
@@ -122,7 +122,7 @@ void t.test('entries are read back correctly after overwrites and power loss', a
   await fc.assert(
     fc.asyncProperty(fc.bigInt({ min: 0n, max: (1n << 40n) - 1n }), async (seed) => {
       const random = seededRandom(seed)
-      const fixture = new Fixture(seed, 700)
+      const fixture = new WalFixture(seed, 700)
       const model = new Model()
       for (let epoch = 0; epoch < 3; epoch += 1) {
         await live(fixture, model, random)

@@ -7,7 +7,7 @@ import { toLogIndex, toMemberId, toTerm } from '../types.ts'
 import type { RecoveredWal } from './recovery.ts'
 import { Wal } from './wal.ts'
 
-export const directory = '/data/wal'
+export const walDirectory = '/data/wal'
 export const owner = crc32c(new TextEncoder().encode('c0ffee/0000000000000001'))
 
 export function entry(index: number, term: number, text = `entry ${index} of term ${term}`): Entry {
@@ -28,7 +28,7 @@ export function hard(term: number, vote?: string): HardState {
 }
 
 /** A simulated WAL and the caller's view of it. */
-export class Fixture {
+export class WalFixture {
   readonly world: SimWorld
   readonly machine: SimMachine
   readonly segmentBytes: number
@@ -56,7 +56,7 @@ export class Fixture {
       disk,
       clock,
       random,
-      directory,
+      directory: walDirectory,
       clusterId: 'c0ffee',
       memberId: '0000000000000001',
       segmentBytes: this.segmentBytes,
@@ -116,6 +116,6 @@ export class Fixture {
   }
 }
 
-export function indexesOf(recovered: RecoveredWal | undefined): readonly number[] {
+export function recoveredIndexesOf(recovered: RecoveredWal | undefined): readonly number[] {
   return recovered ? recovered.entries.map(({ index }) => index) : []
 }

@@ -4,24 +4,24 @@ import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
 import { seededRandom } from '../../lib/platform/random.ts'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { toLogIndex, toTerm } from '../types.ts'
-import { frameAt, segmentHeaderBytes } from './frame.ts'
+import { readFrameAt, segmentHeaderBytes } from './frame.ts'
 import type { RecoveredWal } from './recovery.ts'
 import { recoverWal, segmentPath, WalError } from './recovery.ts'
-import { directory, owner, entry, hard, Fixture, indexesOf } from './wal.fixture.ts'
+import { walDirectory, owner, entry, hard, WalFixture, recoveredIndexesOf } from './wal.fixture.ts'
 
 /** Runs recovery on the given segment contents. */
 function recoverFrom(segments: ReadonlyMap<string, Uint8Array>): RecoveredWal | undefined {
   const world = new SimWorld(1n)
   const { disk } = world.startProcess({ name: 'm1', machine: world.machine('m1') }).platform
   for (const [path, bytes] of segments) disk.open(path, { create: true }).write(bytes, 0)
-  return recoverWal(disk, directory, owner)
+  return recoverWal(disk, walDirectory, owner)
 }
 
 /** The bytes of a WAL with one frame per entry, and where each frame ends. */
 async function sample(count: number): Promise<{ path: string; bytes: Uint8Array; ends: number[] }> {
-  const fixture = new Fixture(1n)
+  const fixture = new WalFixture(1n)
   const ends: number[] = []
-  const path = segmentPath(directory, 1)
+  const path = segmentPath(walDirectory, 1)
   for (let i = 1; i <= count; i += 1) {
     fixture.append([entry(i, 1)], i === 1 ? 0 : 1, hard(1, '0000000000000001'))
     await fixture.settle()
@@ -31,7 +31,7 @@ async function sample(count: number): Promise<{ path: string; bytes: Uint8Array;
 }
 
 void t.test('synced entries survive power loss', async (t) => {
-  const fixture = new Fixture(3n)
+  const fixture = new WalFixture(3n)
   fixture.append([entry(1, 1), entry(2, 1)], 0, hard(1, '0000000000000001'))
   await fixture.settle()
   fixture.append([{ ...entry(3, 2), kind: 'empty', data: new Uint8Array(0) }], 1, hard(2))
@@ -51,7 +51,7 @@ void t.test('synced entries survive power loss', async (t) => {
 })
 
 void t.test('new entries overwrite the log from their first index on', async (t) => {
-  const fixture = new Fixture(4n)
+  const fixture = new WalFixture(4n)
   fixture.append([entry(1, 1), entry(2, 1), entry(3, 1)])
   await fixture.settle()
   fixture.append([entry(2, 2)], 1)
@@ -67,7 +67,7 @@ void t.test('new entries overwrite the log from their first index on', async (t)
 })
 
 void t.test('appends that arrive during a sync share the next one', async (t) => {
-  const fixture = new Fixture(5n)
+  const fixture = new WalFixture(5n)
   fixture.append([entry(1, 1)])
   await fixture.settle()
   const before = fixture.wal.latencies.count
@@ -102,8 +102,8 @@ void t.test(
       zeroed.fill(0, cut)
       const sized = recoverFrom(new Map([[path, zeroed]]))
       assert(
-        indexesOf(sized).join() === range(whole).join(),
-        () => `torn at ${cut}: found ${indexesOf(sized).join()}, expected 1..${whole}`,
+        recoveredIndexesOf(sized).join() === range(whole).join(),
+        () => `torn at ${cut}: found ${recoveredIndexesOf(sized).join()}, expected 1..${whole}`,
       )
       checked += 1
     }
@@ -129,7 +129,10 @@ void t.test('a torn last frame is discarded regardless of its contents', async (
     const torn = bytes.slice()
     torn.set(random.bytes(1 + random.int(60)), start + random.int(40))
     const recovered = recoverFrom(new Map([[path, torn]]))
-    assert([3, 4].includes(indexesOf(recovered).length), () => `found ${indexesOf(recovered).join()}`)
+    assert(
+      [3, 4].includes(recoveredIndexesOf(recovered).length),
+      () => `found ${recoveredIndexesOf(recovered).join()}`,
+    )
   }
   t.pass('3 frames or 4, never an error')
 })
@@ -138,13 +141,13 @@ void t.test('a torn frame does not return when a later torn write supplies its m
   const { path, bytes, ends } = await sample(4)
   const [start = 0, end = 0] = ends.slice(2)
   const tear = start + 24
-  const fixture = new Fixture(1n)
+  const fixture = new WalFixture(1n)
   fixture.disk.open(path, { create: true }).write(bytes.slice().fill(0, tear), 0)
   await fixture.kill()
-  t.same(indexesOf(fixture.wal.recovered), [1, 2, 3])
+  t.same(recoveredIndexesOf(fixture.wal.recovered), [1, 2, 3])
   fixture.disk.open(path).write(bytes.subarray(tear, end), tear)
   await fixture.kill()
-  t.same(indexesOf(fixture.wal.recovered), [1, 2, 3])
+  t.same(recoveredIndexesOf(fixture.wal.recovered), [1, 2, 3])
 })
 
 void t.test(
@@ -163,8 +166,8 @@ void t.test(
       } else {
         // Only padding between frames may be flipped without harm.
         assert(
-          indexesOf(outcome).length === 5,
-          () => `flip at ${at}: silently found ${indexesOf(outcome).join()}`,
+          recoveredIndexesOf(outcome).length === 5,
+          () => `flip at ${at}: silently found ${recoveredIndexesOf(outcome).join()}`,
         )
       }
     }
@@ -182,7 +185,7 @@ function outcomeOf(work: () => RecoveredWal | undefined): RecoveredWal | undefin
 }
 
 void t.test('a corrupt last frame in an earlier segment is rejected', async (t) => {
-  const fixture = new Fixture(6n, 512)
+  const fixture = new WalFixture(6n, 512)
   for (let i = 1; i <= 30; i += 1) {
     fixture.append([entry(i, 1)], i === 1 ? 0 : 1)
     await fixture.settle()
@@ -198,7 +201,7 @@ void t.test('a corrupt last frame in an earlier segment is rejected', async (t) 
 })
 
 void t.test('the CRC chain detects a frame missing from the end of an earlier segment', async (t) => {
-  const fixture = new Fixture(13n, 512)
+  const fixture = new WalFixture(13n, 512)
   for (let i = 1; i <= 30; i += 1) {
     fixture.append([entry(i, 1)], i === 1 ? 0 : 1)
     await fixture.settle()
@@ -210,9 +213,9 @@ void t.test('the CRC chain detects a frame missing from the end of an earlier se
   const frames = [segmentHeaderBytes]
   const { salt } = recoverFrom(segments)?.segments[0]?.header ?? { salt: 0 }
   for (
-    let frame = frameAt(shortened, frames.at(-1) ?? 0, salt);
+    let frame = readFrameAt(shortened, frames.at(-1) ?? 0, salt);
     frame;
-    frame = frameAt(shortened, frame.end, salt)
+    frame = readFrameAt(shortened, frame.end, salt)
   ) {
     frames.push(frame.end)
   }
@@ -224,7 +227,7 @@ void t.test('the CRC chain detects a frame missing from the end of an earlier se
 })
 
 void t.test('missing, foreign and newer-version segments give distinct errors', async (t) => {
-  const fixture = new Fixture(7n, 512)
+  const fixture = new WalFixture(7n, 512)
   for (let i = 1; i <= 30; i += 1) {
     fixture.append([entry(i, 1)], i === 1 ? 0 : 1)
     await fixture.settle()
@@ -234,7 +237,7 @@ void t.test('missing, foreign and newer-version segments give distinct errors', 
   const without = new Map(segments)
   without.delete(paths[1] ?? '')
   t.throws(() => recoverFrom(without), { code: 'E_WAL_CORRUPT', message: /segment 2 before .* is missing/ })
-  t.throws(() => recoverWal(fixture.disk, directory, owner + 1), { code: 'E_WAL_FOREIGN' })
+  t.throws(() => recoverWal(fixture.disk, walDirectory, owner + 1), { code: 'E_WAL_FOREIGN' })
   const newer = segments.get(paths[0] ?? '')?.slice() ?? new Uint8Array()
   newer[8] = 9
   new DataView(newer.buffer).setUint32(28, crc32c(newer.subarray(0, 28)), true)
@@ -244,7 +247,7 @@ void t.test('missing, foreign and newer-version segments give distinct errors', 
 void t.test('the WAL stays recoverable when power is lost while segments are released', async (t) => {
   const offsets = new Set<number>()
   for (let seed = 0n; seed < 20n; seed += 1n) {
-    const fixture = new Fixture(seed, 512)
+    const fixture = new WalFixture(seed, 512)
     for (let i = 1; i <= 60; i += 1) {
       fixture.append([entry(i, 1)], i === 1 ? 0 : 1, i === 1 ? hard(1, '0000000000000003') : undefined)
       await fixture.settle()
@@ -262,7 +265,7 @@ void t.test('the WAL stays recoverable when power is lost while segments are rel
     t.ok(offset <= 40)
     t.equal(recovered?.offset.term, offset === 0 ? 0 : 1)
     t.same(
-      indexesOf(recovered),
+      recoveredIndexesOf(recovered),
       Array.from({ length: 60 - offset }, (_, i) => offset + 1 + i),
       'no entry is missing',
     )
@@ -280,7 +283,7 @@ void t.test('a segment is kept until the next one has a durable frame', async (t
   const vote = '0000000000000003'
   let cutInTime = 0
   for (let seed = 0n; seed < 300n; seed += 1n) {
-    const fixture = new Fixture(seed, 512)
+    const fixture = new WalFixture(seed, 512)
     fixture.append([], 0, hard(1, vote))
     await fixture.settle()
     fixture.append([entry(1, 1, 'does not fit'.repeat(50))])
@@ -296,7 +299,7 @@ void t.test('a segment is kept until the next one has a durable frame', async (t
 })
 
 void t.test('a segment started during a snapshot install repeats the marker', async (t) => {
-  const fixture = new Fixture(12n)
+  const fixture = new WalFixture(12n)
   for (let i = 1; i <= 5; i += 1) {
     fixture.append([entry(i, 1)], i === 1 ? 0 : 1)
     await fixture.settle()
@@ -321,11 +324,11 @@ void t.test('a segment started during a snapshot install repeats the marker', as
   await fixture.world.run(50)
   fixture.powerCycle()
   t.same(fixture.wal.recovered?.offset, snapshot)
-  t.same(indexesOf(fixture.wal.recovered), [101])
+  t.same(recoveredIndexesOf(fixture.wal.recovered), [101])
 })
 
 void t.test('a frame larger than a segment gets a segment of its own size', async (t) => {
-  const fixture = new Fixture(10n, 512)
+  const fixture = new WalFixture(10n, 512)
   fixture.append([entry(1, 1, 'x'.repeat(10_000))])
   await fixture.settle()
   fixture.append([entry(2, 1, 'y'.repeat(3000))], 1)
@@ -338,7 +341,7 @@ void t.test('a frame larger than a segment gets a segment of its own size', asyn
 })
 
 void t.test('a full disk is fatal, and the error gives the remedy', async (t) => {
-  const fixture = new Fixture(11n, 512)
+  const fixture = new WalFixture(11n, 512)
   fixture.append([entry(1, 1)])
   await fixture.settle()
   fixture.machine.disk.faults.freeBytes = 0
@@ -348,7 +351,7 @@ void t.test('a full disk is fatal, and the error gives the remedy', async (t) =>
 })
 
 void t.test('recovered data is made durable before it is used, even after a failed sync', async (t) => {
-  const fixture = new Fixture(13n)
+  const fixture = new WalFixture(13n)
   fixture.append([entry(1, 1)])
   await fixture.settle()
   fixture.machine.disk.faults.failsSyncs = true
@@ -357,14 +360,14 @@ void t.test('recovered data is made durable before it is used, even after a fail
   t.match(fixture.error, { code: 'E_WAL_FAILED', message: /EIO/ })
   fixture.machine.disk.faults.failsSyncs = false
   await fixture.kill()
-  t.same(indexesOf(fixture.wal.recovered), [1, 2], 'the frame is in the page cache')
+  t.same(recoveredIndexesOf(fixture.wal.recovered), [1, 2], 'the frame is in the page cache')
   fixture.powerCycle()
-  t.same(indexesOf(fixture.wal.recovered), [1, 2])
+  t.same(recoveredIndexesOf(fixture.wal.recovered), [1, 2])
 })
 
 void t.test('released segments are recycled, and their old frames are ignored', async (t) => {
-  const fixture = new Fixture(21n, 512)
-  const names = () => fixture.machine.disk.paths().filter((path) => path.startsWith(directory))
+  const fixture = new WalFixture(21n, 512)
+  const names = () => fixture.machine.disk.paths().filter((path) => path.startsWith(walDirectory))
   const spares = new Set<string>()
   for (let i = 1; i <= 400; i += 1) {
     fixture.append([entry(i, 1)], i === 1 ? 0 : 1)
@@ -375,7 +378,7 @@ void t.test('released segments are recycled, and their old frames are ignored', 
   t.ok(names().length < 10, `${names().length} files after 400 entries of which the last few are kept`)
   t.ok(spares.size > 20, `${spares.size} spare files were seen`)
   fixture.powerCycle()
-  t.equal(indexesOf(fixture.wal.recovered).at(-1), 400)
+  t.equal(recoveredIndexesOf(fixture.wal.recovered).at(-1), 400)
   t.notOk(
     names().some((name) => name.endsWith('.spare')),
     'spare files are removed at startup',
@@ -383,7 +386,7 @@ void t.test('released segments are recycled, and their old frames are ignored', 
 })
 
 void t.test('an unreadable entry is reported with file and offset', async (t) => {
-  const fixture = new Fixture(22n)
+  const fixture = new WalFixture(22n)
   fixture.append([entry(1, 1), entry(2, 1)])
   await fixture.settle()
   const [path = ''] = fixture.wal.segmentPaths()
@@ -396,7 +399,7 @@ void t.test('an unreadable entry is reported with file and offset', async (t) =>
 })
 
 void t.test('a truncation near the end of an oversized segment is rejected', async (t) => {
-  const fixture = new Fixture(1n)
+  const fixture = new WalFixture(1n)
   fixture.append([entry(1, 1, 'x'.repeat(5000))])
   await fixture.settle()
   const [path = ''] = fixture.wal.segmentPaths()

@@ -21,13 +21,13 @@ import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { DiskWrite } from '../raw-node.ts'
 import type { Entry, HardState, LogIndex, LogPosition } from '../types.ts'
 import { toLogIndex, toTerm } from '../types.ts'
-import { aligned, frameAt, frameHeaderBytes, sealFrame, segmentHeaderBytes } from './frame.ts'
+import { aligned, readFrameAt, walFrameHeaderBytes, sealFrame, segmentHeaderBytes } from './frame.ts'
 import { type FrameLocation, FrameIndex } from './frame-index.ts'
-import { Latencies } from './latencies.ts'
-import { entriesOf, RecordWriter } from './records.ts'
+import { SyncLatencies } from './latencies.ts'
+import { frameEntriesOf, RecordWriter } from './records.ts'
 import type { RecoveredWal } from './recovery.ts'
 import { recoverWal, remedy, WalError } from './recovery.ts'
-import type { Segment } from './segments.ts'
+import type { WalSegment } from './segments.ts'
 import { SegmentAllocator } from './segments.ts'
 
 /** Frames up to this size indicate light load and may be synced inline; see `#shouldSyncInline`. */
@@ -86,13 +86,13 @@ interface ReleasableSegment {
 }
 
 export class Wal {
-  readonly latencies = new Latencies()
+  readonly latencies = new SyncLatencies()
   readonly #options: WalOptions
   readonly #allocator: SegmentAllocator
   readonly #segments: ReleasableSegment[] = []
   readonly #frames = new FrameIndex()
   #recovered: RecoveredWal | undefined
-  #current: Segment | undefined
+  #current: WalSegment | undefined
   #currentRef: ReleasableSegment | undefined
   #segmentSequence = 0
   #position = segmentHeaderBytes
@@ -142,7 +142,7 @@ export class Wal {
   confirm(done: () => void): void {
     const { file, sizeBytes } = defined(this.#current, 'a recovered WAL')
     const { position, lastFrameAt } = defined(this.#recovered, 'the recovered WAL').tail
-    const bytes = new Uint8Array(Math.min(position + frameHeaderBytes, sizeBytes) - lastFrameAt)
+    const bytes = new Uint8Array(Math.min(position + walFrameHeaderBytes, sizeBytes) - lastFrameAt)
     bytes.set(file.read(lastFrameAt, position - lastFrameAt))
     file.write(bytes, lastFrameAt)
     file.sync((error) => {
@@ -277,8 +277,8 @@ export class Wal {
   #entriesAt({ segment, position, sizeBytes }: FrameLocation): readonly Entry[] {
     const file = this.#options.disk.open(segment.path)
     try {
-      const frame = frameAt(file.read(position, sizeBytes), 0, segment.salt)
-      return frame ? entriesOf(frame.payload) : []
+      const frame = readFrameAt(file.read(position, sizeBytes), 0, segment.salt)
+      return frame ? frameEntriesOf(frame.payload) : []
     } finally {
       file.close()
     }
@@ -355,7 +355,7 @@ export class Wal {
   }
 
   /** Switches to a new segment, whose first frame starts with the preamble. */
-  #begin(segment: Segment, batch: Batch): void {
+  #begin(segment: WalSegment, batch: Batch): void {
     this.#current?.file.close()
     this.#current = segment
     this.#segmentSequence = segment.header.sequence
@@ -372,7 +372,7 @@ export class Wal {
     this.#write(batch, segment, writer)
   }
 
-  #write(batch: Batch, segment: Segment, writer: RecordWriter): void {
+  #write(batch: Batch, segment: WalSegment, writer: RecordWriter): void {
     const { clock } = this.#options
     const frame = writer.frame()
     this.#crc = sealFrame(frame, {

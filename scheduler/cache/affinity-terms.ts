@@ -6,7 +6,7 @@ import {
   isEverything,
   labelSelectorFrom,
   matchesLabels,
-  nothing,
+  nothingSelector,
   type Requirement,
   type Selector,
   SelectorError,
@@ -90,7 +90,7 @@ function selectorOf(selector: LabelSelector | undefined): Selector {
   try {
     return labelSelectorFrom(selector)
   } catch (error) {
-    if (error instanceof SelectorError) return nothing
+    if (error instanceof SelectorError) return nothingSelector
     throw error
   }
 }

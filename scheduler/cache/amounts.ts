@@ -4,7 +4,7 @@
  */
 import {
   maxResources,
-  parseResources,
+  parseResourceAmounts,
   podRequests,
   type Resources,
 } from '../../lib/api/core/pod-resources.ts'
@@ -30,7 +30,7 @@ export const noAmounts: Amounts = { milliCpu: 0, memoryBytes: 0, ephemeralBytes:
 
 /** Converts a ResourceList, such as a node's `allocatable`. `pods` is omitted. */
 export function amountsOf(list: ResourceList | undefined): Amounts {
-  return list === undefined ? noAmounts : amountsOfQuantities(parseResources(list))
+  return list === undefined ? noAmounts : amountsOfQuantities(parseResourceAmounts(list))
 }
 
 function amountsOfQuantities(resources: Resources): Amounts {
@@ -100,7 +100,10 @@ function heldSpec({ spec, status }: Pod): PodSpec | undefined {
     const actual = statuses.find(({ name }) => name === container.name)?.resources?.requests
     const requested = container.resources?.requests
     if (actual === undefined || deepEqual(actual, requested)) return container
-    const larger = maxResources(parseResources(actual), parseResources(isInfeasible ? undefined : requested))
+    const larger = maxResources(
+      parseResourceAmounts(actual),
+      parseResourceAmounts(isInfeasible ? undefined : requested),
+    )
     const requests = Object.fromEntries(
       Array.from(larger, ([name, quantity]) => [name, formatQuantity(quantity)]),
     )

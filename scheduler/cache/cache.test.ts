@@ -2,17 +2,17 @@ import fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { ManualClock } from '../testing/manual-clock.ts'
-import { nodeOf, podOf } from '../testing/objects.ts'
+import { nodeOfShape, podOfShape } from '../testing/objects.ts'
 import { assumedPodExpiryMs, SchedulerCache } from './cache.ts'
 import { podInfoOf } from './pod-info.ts'
 
 function assumed(name: string, nodeName: string) {
-  return podInfoOf(podOf({ name, cpu: '1', nodeName }))
+  return podInfoOf(podOfShape({ name, cpu: '1', nodeName }))
 }
 
 void t.test('an assumed pod reserves its resources until it is forgotten', (t) => {
   const cache = new SchedulerCache(new ManualClock())
-  cache.setNode(nodeOf({ name: 'n1' }))
+  cache.setNode(nodeOfShape({ name: 'n1' }))
   cache.assume(assumed('a', 'n1'))
   t.equal(cache.snapshot().get('n1')?.requested.milliCpu, 1000)
   t.equal(cache.forget('uid-a'), true)
@@ -23,10 +23,10 @@ void t.test('an assumed pod reserves its resources until it is forgotten', (t) =
 
 void t.test('an informer event overrides an assumption', (t) => {
   const cache = new SchedulerCache(new ManualClock())
-  cache.setNode(nodeOf({ name: 'n1' }))
-  cache.setNode(nodeOf({ name: 'n2' }))
+  cache.setNode(nodeOfShape({ name: 'n1' }))
+  cache.setNode(nodeOfShape({ name: 'n2' }))
   cache.assume(assumed('a', 'n1'))
-  cache.setPod(podOf({ name: 'a', cpu: '1', nodeName: 'n2' }))
+  cache.setPod(podOfShape({ name: 'a', cpu: '1', nodeName: 'n2' }))
   t.same(
     cache.snapshot().nodes.map((node) => node.pods.length),
     [0, 1],
@@ -38,7 +38,7 @@ void t.test('an informer event overrides an assumption', (t) => {
 void t.test('an unconfirmed assumed pod expires, but not while it is being bound', (t) => {
   const clock = new ManualClock()
   const cache = new SchedulerCache(clock)
-  cache.setNode(nodeOf({ name: 'n1' }))
+  cache.setNode(nodeOfShape({ name: 'n1' }))
   cache.assume(assumed('bound', 'n1'))
   cache.assume(assumed('binding', 'n1'))
   cache.finishBinding('uid-bound')
@@ -61,7 +61,7 @@ void t.test('an unconfirmed assumed pod expires, but not while it is being bound
 
 void t.test('a snapshot does not change when the cache does', (t) => {
   const cache = new SchedulerCache(new ManualClock())
-  cache.setNode(nodeOf({ name: 'n1' }))
+  cache.setNode(nodeOfShape({ name: 'n1' }))
   const snapshot = cache.snapshot()
   cache.assume(assumed('a', 'n1'))
   t.equal(snapshot.get('n1')?.pods.length, 0)
@@ -78,7 +78,7 @@ void t.test('the node list interleaves zones', (t) => {
     ['b1', 'b'],
     ['b2', 'b'],
   ] as const) {
-    cache.setNode(nodeOf({ name, labels: { 'topology.kubernetes.io/zone': zone } }))
+    cache.setNode(nodeOfShape({ name, labels: { 'topology.kubernetes.io/zone': zone } }))
   }
   t.same(
     cache.snapshot().nodes.map((node) => node.name),
@@ -110,7 +110,7 @@ void t.test('totals match the existing pods for any order of node and pod events
       const name = 'pod' in step ? `p${step.pod}` : ''
       const node = 'node' in step ? `n${step.node}` : ''
       if (step.kind === 'set') {
-        cache.setPod(podOf({ name, nodeName: node, cpu: String(step.cpu) }))
+        cache.setPod(podOfShape({ name, nodeName: node, cpu: String(step.cpu) }))
         pods.set(name, { node, milliCpu: step.cpu * 1000, isAssumed: false })
       } else if (step.kind === 'remove') {
         cache.removePod(`uid-${name}`)
@@ -123,7 +123,7 @@ void t.test('totals match the existing pods for any order of node and pod events
         cache.forget(`uid-${name}`)
         if (pods.get(name)?.isAssumed) pods.delete(name)
       } else if (step.kind === 'node') {
-        cache.setNode(nodeOf({ name: node }))
+        cache.setNode(nodeOfShape({ name: node }))
         nodes.add(node)
       } else {
         cache.removeNode(node)

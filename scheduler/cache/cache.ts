@@ -18,9 +18,9 @@
 import type { Clock } from '../../lib/platform/clock.ts'
 import type { Node, Pod } from '../../lib/api/persisted.ts'
 import { LabelIndex } from './label-index.ts'
-import { type NodeInfo, nodeInfoOf, withNode, withoutPod, withPod, zoneOf } from './node-info.ts'
+import { type NodeInfo, nodeInfoOf, withNode, withoutPod, withPod, zoneKeyOf } from './node-info.ts'
 import { type PodInfo, podInfoOf } from './pod-info.ts'
-import type { Snapshot } from './snapshot.ts'
+import type { SchedulingSnapshot } from './snapshot.ts'
 
 /** How long a bound pod stays assumed without confirmation from the informer. */
 export const assumedPodExpiryMs = 120_000
@@ -44,7 +44,7 @@ export class SchedulerCache {
   /** The nodes in snapshot order. `#positions` indexes them, or is undefined if they must be reordered. */
   #list: NodeInfo[] = []
   #positions: ReadonlyMap<string, number> | undefined
-  #snapshot: Snapshot | undefined
+  #snapshot: SchedulingSnapshot | undefined
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -62,7 +62,7 @@ export class SchedulerCache {
       ? withNode(previous, node)
       : nodeInfoOf(node, Array.from(this.#podsByNode.get(name)?.values() ?? []))
     this.#countImages(previous, next)
-    if (previous === undefined || zoneOf(previous.node) !== zoneOf(node)) this.#positions = undefined
+    if (previous === undefined || zoneKeyOf(previous.node) !== zoneKeyOf(node)) this.#positions = undefined
     this.#put(name, next)
   }
 
@@ -141,12 +141,12 @@ export class SchedulerCache {
   }
 
   /** An immutable view of the current state. */
-  snapshot(): Snapshot {
+  snapshot(): SchedulingSnapshot {
     this.#snapshot ??= this.#takeSnapshot()
     return this.#snapshot
   }
 
-  #takeSnapshot(): Snapshot {
+  #takeSnapshot(): SchedulingSnapshot {
     if (this.#positions === undefined) this.#arrange()
     const positions = this.#positions ?? new Map<string, number>()
     const nodes = this.#list.slice()
@@ -210,7 +210,7 @@ export class SchedulerCache {
 function interleaveZones(nodes: readonly NodeInfo[]): NodeInfo[] {
   const zones = new Map<string, NodeInfo[]>()
   for (const info of nodes) {
-    const zone = zoneOf(info.node)
+    const zone = zoneKeyOf(info.node)
     const members = zones.get(zone)
     if (members) members.push(info)
     else zones.set(zone, [info])

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { labelSelectorFrom, matchesLabels, selectorFromLabels } from '../../lib/api/meta/selector.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
-import { podOf } from '../testing/objects.ts'
+import { podOfShape } from '../testing/objects.ts'
 import { LabelIndex } from './label-index.ts'
 import { podInfoOf } from './pod-info.ts'
 
@@ -25,7 +25,7 @@ const anyPod = fc
     const podAntiAffinity = {
       requiredDuringSchedulingIgnoredDuringExecution: [{ topologyKey: 'k', labelSelector }],
     }
-    const info = podInfoOf(podOf({ name: 'p', labels, spec: { affinity: { podAntiAffinity } } }))
+    const info = podInfoOf(podOfShape({ name: 'p', labels, spec: { affinity: { podAntiAffinity } } }))
     return { info, node, labels, selector: labelSelectorFrom(labelSelector) }
   })
 
@@ -48,6 +48,6 @@ void t.test('the index never misses a node as pods are removed, and ends up empt
 void t.test('a selector is looked up by its rarest label', async (t) => {
   const index = new LabelIndex()
   for (const name of ['n1', 'n2'])
-    index.count(name, podInfoOf(podOf({ name, labels: { all: 'x', own: name } })), 1)
+    index.count(name, podInfoOf(podOfShape({ name, labels: { all: 'x', own: name } })), 1)
   t.same([...index.nodesFor([selectorFromLabels({ all: 'x', own: 'n2' })])], ['n2'])
 })

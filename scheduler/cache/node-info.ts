@@ -81,7 +81,7 @@ export function withoutPod(info: NodeInfo, uid: string): NodeInfo {
 }
 
 /** A key for the node's region and zone; '' if it has neither. */
-export function zoneOf(node: Node): string {
+export function zoneKeyOf(node: Node): string {
   const labels = node.metadata.labels ?? {}
   const region = labels['topology.kubernetes.io/region'] ?? ''
   const zone = labels['topology.kubernetes.io/zone'] ?? ''

@@ -2,7 +2,7 @@
  * A pod with precomputed values for scheduling.
  * Source: kube-scheduler framework `PodInfo`; non-zero requests as in `pkg/scheduler/util/pod_resources.go`.
  */
-import { claimNamesOf } from '../../lib/api/core/volume-claims.ts'
+import { volumeClaimNamesOf } from '../../lib/api/core/volume-claims.ts'
 import type { Pod } from '../../lib/api/persisted.ts'
 import type { ContainerPort } from '../../lib/api/types.ts'
 import { type AffinityTerms, affinityTermsOf } from './affinity-terms.ts'
@@ -57,7 +57,7 @@ export function podInfoOf(pod: Pod): PodInfo {
     scoredMilliCpu: scored.milliCpu,
     scoredMemoryBytes: scored.memoryBytes,
     hostPorts: hostPortsOf(pod),
-    claimNames: claimNamesOf(pod),
+    claimNames: volumeClaimNamesOf(pod),
     affinity: affinityTermsOf(pod),
   }
 }

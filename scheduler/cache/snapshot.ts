@@ -3,7 +3,7 @@ import type { Selector } from '../../lib/api/meta/selector.ts'
 import type { NodeInfo } from './node-info.ts'
 import type { PodInfo } from './pod-info.ts'
 
-export interface Snapshot {
+export interface SchedulingSnapshot {
   /** All nodes, interleaved by zone. */
   readonly nodes: readonly NodeInfo[]
   get(nodeName: string): NodeInfo | undefined
@@ -16,10 +16,10 @@ export interface Snapshot {
   nodesWithPods(selectors: readonly Selector[], pod?: PodInfo): readonly NodeInfo[]
 }
 
-export const emptySnapshot: Snapshot = snapshotOf([])
+export const emptySnapshot: SchedulingSnapshot = snapshotOf([])
 
 /** Builds a snapshot from a list of nodes, for tests and dry runs. */
-export function snapshotOf(nodes: readonly NodeInfo[]): Snapshot {
+export function snapshotOf(nodes: readonly NodeInfo[]): SchedulingSnapshot {
   const byName = new Map(nodes.map((node) => [node.name, node]))
   return {
     nodes,

@@ -2,17 +2,17 @@ import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { trusted } from '../../lib/api/meta/json.ts'
 import { extensionPoints } from '../framework/extension-points.ts'
-import { catalog } from '../plugins/catalog.ts'
-import { configurationOf } from '../testing/configured-cluster.ts'
+import { pluginCatalog } from '../plugins/catalog.ts'
+import { schedulerConfigurationOf } from '../testing/configured-cluster.ts'
 import { fakeHandle } from '../testing/fake-handle.ts'
 import { parseConfiguration } from './configuration-file.ts'
-import { defaultSettings } from './plugin-selection.ts'
+import { defaultSchedulerSettings } from './plugin-selection.ts'
 
 void t.test('the output of kube-scheduler --write-config-to means the same as no file', async (t) => {
   const text = readFileSync('scheduler/configuration/testdata/kube-scheduler-1.33.yaml', 'utf8')
   const { settings, rateLimit, ignoredFields } = parseConfiguration(text, { readText: () => '' })
-  t.strictSame(settings.profiles, defaultSettings().profiles)
-  t.strictSame(configurationOf('').settings, settings)
+  t.strictSame(settings.profiles, defaultSchedulerSettings().profiles)
+  t.strictSame(schedulerConfigurationOf('').settings, settings)
   t.same(rateLimit, { perSecond: 50, burst: 100 })
   t.same(ignoredFields, [
     'parallelism',
@@ -24,7 +24,7 @@ void t.test('the output of kube-scheduler --write-config-to means the same as no
 
 void t.test("the catalog lists each plugin's name and extension points", async (t) => {
   const handle = fakeHandle()
-  for (const { name, points, create } of catalog) {
+  for (const { name, points, create } of pluginCatalog) {
     const plugin = create({ ...handle, listers: { ...handle.listers, devices: trusted({}) } })
     t.same(
       [name, points],
@@ -34,7 +34,7 @@ void t.test("the catalog lists each plugin's name and extension points", async (
 })
 
 void t.test('an extension point overrides multiPoint, which overrides the defaults', async (t) => {
-  const [profile] = configurationOf(`
+  const [profile] = schedulerConfigurationOf(`
 profiles:
 - plugins:
     multiPoint: {enabled: [{name: NodeAffinity, weight: 7}], disabled: [{name: InterPodAffinity}, {name: EBSLimits}]}
@@ -56,7 +56,7 @@ profiles:
 
 void t.test("an extender's certificates come from files or from base64", async (t) => {
   const tlsOf = (fields: string) =>
-    configurationOf(`extenders: [{urlPrefix: "https://x", ${fields}}]`).settings.extenders[0]?.tls
+    schedulerConfigurationOf(`extenders: [{urlPrefix: "https://x", ${fields}}]`).settings.extenders[0]?.tls
   t.same(tlsOf(`enableHTTPS: true, tlsConfig: {caData: "${btoa('ca')}", certFile: /c, keyFile: /k}`), {
     certificateAuthority: 'ca',
     certificate: '/c',
@@ -90,5 +90,5 @@ void t.test('an invalid value is rejected with its field path', async (t) => {
     ['extenders: [{urlPrefix: "http://x", prioritizeVerb: p}]', /^extenders\[0\].weight/],
     ['extenders: [&x {urlPrefix: "http://x", bindVerb: b}, *x]', /only one may have a bindVerb/],
   ]
-  for (const [body, message] of mistakes) t.throws(() => configurationOf(body), { message }, body)
+  for (const [body, message] of mistakes) t.throws(() => schedulerConfigurationOf(body), { message }, body)
 })

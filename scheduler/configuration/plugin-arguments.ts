@@ -2,9 +2,9 @@
 import { validateNodeAffinity, validateTopologySpread } from '../../lib/api/core/scheduling-validation.ts'
 import { defaultFeatures } from '../../lib/api/features.ts'
 import { decodePart } from '../../lib/api/meta/field-decoding.ts'
-import { textAt } from '../../lib/api/meta/file-fields.ts'
+import { fileTextAt } from '../../lib/api/meta/file-fields.ts'
 import { isObject, trusted } from '../../lib/api/meta/json.ts'
-import { definitionOf } from '../../lib/api/meta/schema.ts'
+import { schemaDefinitionOf } from '../../lib/api/meta/schema.ts'
 import type { NodeAffinity, TopologySpreadConstraint } from '../../lib/api/types.ts'
 import { checkValid, Section } from './section.ts'
 import {
@@ -98,11 +98,11 @@ function readFit(open: Open, extenderResources: readonly string[]): PluginArgume
     scoring.choice('type', ['LeastAllocated', 'MostAllocated', 'RequestedToCapacityRatio']) ??
     'LeastAllocated'
   const ratio = scoring.section('requestedToCapacityRatio', ['shape'])
-  const ignoredResourceGroups = args.list('ignoredResourceGroups', textAt)
+  const ignoredResourceGroups = args.list('ignoredResourceGroups', fileTextAt)
   if (ignoredResourceGroups.some((group) => group.includes('/')))
     args.refuse('ignoredResourceGroups', 'a group is the part of a name before the "/"')
   return {
-    ignoredResources: [...args.list('ignoredResources', textAt), ...extenderResources],
+    ignoredResources: [...args.list('ignoredResources', fileTextAt), ...extenderResources],
     ignoredResourceGroups,
     strategy: type === 'RequestedToCapacityRatio' ? { type, shape: readShape(ratio) } : { type },
     resources: readResources(scoring, 100),
@@ -154,7 +154,7 @@ function readSpread(open: Open): PluginArguments['PodTopologySpread'] {
 function readCoreType<T>(value: unknown, { type, path }: { type: string; path: string }): T {
   if (!isObject(value)) throw new Error(`${path}: must be an object`)
   const decoded = { ...value }
-  const [unknown] = decodePart(decoded, definitionOf(`io.k8s.api.core.v1.${type}`), path)
+  const [unknown] = decodePart(decoded, schemaDefinitionOf(`io.k8s.api.core.v1.${type}`), path)
   if (unknown !== undefined) throw new Error(`${unknown}: unknown field`)
   return trusted<T>(decoded)
 }

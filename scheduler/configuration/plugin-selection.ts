@@ -5,7 +5,7 @@
  * Source: kubernetes.io/docs/reference/scheduling/config, "Plugins that apply to multiple extension points".
  */
 import { type ExtensionPoint, extensionPoints } from '../framework/extension-points.ts'
-import { catalog } from '../plugins/catalog.ts'
+import { pluginCatalog } from '../plugins/catalog.ts'
 import {
   defaultArguments,
   defaultSchedulerName,
@@ -21,7 +21,7 @@ export interface PluginChange {
 }
 
 /** One profile with every plugin, and no extender. */
-export function defaultSettings(schedulerName: string = defaultSchedulerName): SchedulerSettings {
+export function defaultSchedulerSettings(schedulerName: string = defaultSchedulerName): SchedulerSettings {
   const plugins = selectPlugins(() => ({ enabled: [], disabled: [] }))
   return {
     profiles: [{ schedulerName, percentageOfNodesToScore: 0, plugins, args: defaultArguments }],
@@ -34,7 +34,7 @@ export function selectPlugins(
   changeAt: (point: ExtensionPoint | 'multiPoint') => PluginChange,
 ): PluginSelection {
   const multiPoint = changeAt('multiPoint')
-  const kept = remaining(catalog, multiPoint).map(
+  const kept = remaining(pluginCatalog, multiPoint).map(
     ({ name, weight = 1 }) => multiPoint.enabled.find((plugin) => plugin.name === name) ?? { name, weight },
   )
   const everywhere = joined(kept, multiPoint.enabled)
@@ -49,7 +49,7 @@ export function selectPlugins(
 
 /** The names of the plugins that can be enabled at `point`. */
 export function pluginsFor(point: ExtensionPoint | 'multiPoint'): readonly string[] {
-  return catalog
+  return pluginCatalog
     .filter(({ points }) => point === 'multiPoint' || points.includes(point))
     .map(({ name }) => name)
 }

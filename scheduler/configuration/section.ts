@@ -1,6 +1,6 @@
 /** Reads typed fields from one object of a configuration file. Every error starts with the field's path. */
 import type { FieldError } from '../../lib/api/meta/field-error.ts'
-import { listAt, objectAt, textAt } from '../../lib/api/meta/file-fields.ts'
+import { listAt, objectAt, fileTextAt } from '../../lib/api/meta/file-fields.ts'
 import type { JsonObject } from '../../lib/api/meta/json.ts'
 import { parseDuration } from '../../lib/api/meta/time.ts'
 
@@ -41,7 +41,7 @@ export class Section<Field extends string> {
   }
 
   text(field: Field): string | undefined {
-    return textAt(this.value(field) ?? '', this.pathOf(field), true) || undefined
+    return fileTextAt(this.value(field) ?? '', this.pathOf(field), true) || undefined
   }
 
   requiredText(field: Field): string {

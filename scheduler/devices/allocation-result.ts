@@ -3,11 +3,11 @@ import { deepEqual } from '../../lib/api/meta/json.ts'
 import type { AllocationResult, DeviceAllocationConfiguration, NodeSelector } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { type Random, uuid } from '../../lib/platform/random.ts'
-import { type Choice, covers, type DeviceSupply, type WantedClaim } from './allocator.ts'
+import { type DeviceChoice, coversAlternative, type DeviceSupply, type WantedClaim } from './allocator.ts'
 
 export function allocationOf(
   claim: WantedClaim,
-  all: readonly Choice[],
+  all: readonly DeviceChoice[],
   {
     nodeName,
     classOf,
@@ -43,7 +43,7 @@ export function allocationOf(
     ...(claim.devices.config ?? [])
       .filter(
         ({ requests }) =>
-          !requests?.length || alternatives.some((alternative) => covers(requests, alternative)),
+          !requests?.length || alternatives.some((alternative) => coversAlternative(requests, alternative)),
       )
       .map((own) => ({ ...own, source: 'FromClaim' })),
   ]
@@ -51,7 +51,7 @@ export function allocationOf(
 }
 
 /** The nodes that can use all of the devices. Undefined if any node can. */
-function nodesWith(choices: readonly Choice[], nodeName: string): NodeSelector | undefined {
+function nodesWith(choices: readonly DeviceChoice[], nodeName: string): NodeSelector | undefined {
   const selectors = choices.map(({ offer }) => offer.placement.nodeSelector).filter(isDefined)
   const isLocal = choices.some(
     ({ offer }) => offer.placement.nodeName !== undefined || offer.spec.bindsToNode,

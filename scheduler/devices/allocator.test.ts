@@ -8,7 +8,7 @@ import type {
 } from '../../lib/api/types.ts'
 import { allocate } from './allocator.ts'
 import { Inventory } from './inventory.ts'
-import { Ledger } from './ledger.ts'
+import { DeviceLedger } from './ledger.ts'
 
 const driver = 'gpu.example.com'
 const slice = (more: Partial<ResourceSliceSpec>, resourceSliceCount = 1): ResourceSliceSpec => ({
@@ -36,7 +36,7 @@ function resultOf(
 ) {
   const inventory = new Inventory(slices.map((spec, index) => ({ metadata: { name: `s${index}` }, spec })))
   const node = trusted<Parameters<typeof allocate>[1]>({ metadata: { name: 'n1' } })
-  const ledger = new Ledger()
+  const ledger = new DeviceLedger()
   for (const { device = '', ...more } of taken)
     ledger.record(
       { request: 'r', driver, pool: 'p', device, ...more },

@@ -18,7 +18,7 @@ import type {
 } from '../../lib/api/types.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Inventory, Offer } from './inventory.ts'
-import { consumptionOf, Ledger } from './ledger.ts'
+import { consumptionOf, DeviceLedger } from './ledger.ts'
 import { canAssignDistinct } from './matching.ts'
 
 /** A limit on the search, in place of upstream's timeout, so that a simulation can replay the outcome. */
@@ -32,7 +32,7 @@ export interface WantedClaim {
 export interface DeviceSupply {
   readonly inventory: Inventory
   /** What is allocated already. */
-  readonly ledger: Ledger
+  readonly ledger: DeviceLedger
   readonly classOf: (name: string) => DeviceClass | undefined
 }
 
@@ -57,7 +57,7 @@ interface Candidate {
   readonly failure?: Error
 }
 
-export interface Choice extends Candidate {
+export interface DeviceChoice extends Candidate {
   readonly alternative: Alternative
 }
 
@@ -70,7 +70,7 @@ export function alternativesOf(
 }
 
 /** Whether a constraint or configuration with this list of requests covers the alternative. */
-export function covers(requests: readonly string[] | undefined, { name }: Alternative): boolean {
+export function coversAlternative(requests: readonly string[] | undefined, { name }: Alternative): boolean {
   return !requests?.length || requests.includes(name) || requests.includes(name.split('/')[0] ?? name)
 }
 
@@ -79,7 +79,7 @@ export function allocate(
   claims: readonly WantedClaim[],
   node: Node,
   supply: DeviceSupply,
-): readonly Choice[] | string {
+): readonly DeviceChoice[] | string {
   const requests = claims.flatMap((claim) =>
     (claim.devices.requests ?? []).map((request) => alternativesOf(claim, request)),
   )
@@ -94,11 +94,11 @@ export function allocate(
 }
 
 class Search {
-  readonly choices: Choice[] = []
+  readonly choices: DeviceChoice[] = []
   readonly #requests: readonly (readonly Alternative[])[]
   readonly #offers: readonly Offer[]
   readonly #supply: DeviceSupply
-  readonly #ledger: Ledger
+  readonly #ledger: DeviceLedger
   readonly #matching = new Map<Alternative, readonly Candidate[]>()
   #steps = 0
   #hasBacktracked = false
@@ -107,7 +107,7 @@ class Search {
     this.#requests = requests
     this.#offers = offers
     this.#supply = supply
-    this.#ledger = new Ledger(supply.ledger)
+    this.#ledger = new DeviceLedger(supply.ledger)
   }
 
   /** Satisfies the requests from `index` on. If it cannot, the choices are as before. */
@@ -184,7 +184,7 @@ class Search {
     return false
   }
 
-  #chargesOf({ alternative, offer, share }: Choice) {
+  #chargesOf({ alternative, offer, share }: DeviceChoice) {
     return alternative.request.adminAccess ? [] : this.#ledger.chargesFor(offer, share)
   }
 
@@ -192,15 +192,18 @@ class Search {
    * Whether the choice satisfies the claim's constraints, given the devices that were already chosen for the
    * claim.
    */
-  #isConsistent(choice: Choice): boolean {
+  #isConsistent(choice: DeviceChoice): boolean {
     const { claim } = choice.alternative
     const earlier = this.choices.filter(({ alternative }) => alternative.claim === claim)
     if (!choice.share && earlier.some(({ offer }) => offer === choice.offer)) return false
     return (claim.devices.constraints ?? []).every(({ requests, matchAttribute, distinctAttribute }) => {
-      if (!covers(requests, choice.alternative)) return true
-      const valueOf = ({ offer }: Choice) => attributeOf(offer, matchAttribute ?? distinctAttribute ?? '')
+      if (!coversAlternative(requests, choice.alternative)) return true
+      const valueOf = ({ offer }: DeviceChoice) =>
+        attributeOf(offer, matchAttribute ?? distinctAttribute ?? '')
       const own = valueOf(choice)
-      const others = earlier.filter(({ alternative }) => covers(requests, alternative)).map(valueOf)
+      const others = earlier
+        .filter(({ alternative }) => coversAlternative(requests, alternative))
+        .map(valueOf)
       return own !== undefined && others.every((other) => (other === own) === (matchAttribute !== undefined))
     })
   }

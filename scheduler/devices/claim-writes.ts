@@ -8,7 +8,7 @@ import { ApiError, isConflict } from '../../lib/api/meta/status.ts'
 import type { ResourceClaim } from '../../lib/api/persisted.ts'
 import { claimFinalizer, deviceIdOf } from '../../lib/api/resource/names.ts'
 import { resourceClaims } from '../../lib/api/resource/resource-claim.ts'
-import { type ApiClient, keyOf, listAll } from '../../lib/client/index.ts'
+import { type ComponentClient, keyOf, listAll } from '../../lib/client/index.ts'
 import { withAnySignal } from '../../lib/platform/async/signals.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { beginDecision } from '../../lib/platform/instrumentation/decisions.ts'
@@ -19,10 +19,10 @@ const conflictsMax = 10
 const timeoutMs = 10_000
 
 export class ClaimWriter {
-  readonly #client: ApiClient
+  readonly #client: ComponentClient
   readonly #view: DeviceView
 
-  constructor(client: ApiClient, view: DeviceView) {
+  constructor(client: ComponentClient, view: DeviceView) {
     this.#client = client
     this.#view = view
   }

@@ -13,7 +13,7 @@ import { resourceSlices } from '../../lib/api/resource/resource-slice.ts'
 import { type Informer, type Informers, keyOf, objectKey } from '../../lib/client/index.ts'
 import type { DeviceSupply } from './allocator.ts'
 import { Inventory } from './inventory.ts'
-import { Ledger } from './ledger.ts'
+import { DeviceLedger } from './ledger.ts'
 
 export interface DeviceInformers {
   readonly claims: Informer<ResourceClaim>
@@ -67,7 +67,7 @@ export class DeviceView {
   supply(): DeviceSupply {
     const { claims, slices, classes } = this.informers
     const inventory = (this.#inventory ??= new Inventory(slices.list()))
-    const ledger = new Ledger()
+    const ledger = new DeviceLedger()
     const known = new Map(
       [...claims.list(), ...Array.from(this.#assumed.values(), ({ claim }) => claim)].map((claim) => [
         keyOf(claim),

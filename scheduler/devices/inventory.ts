@@ -3,7 +3,7 @@
  * arrived, because a device may be moving from one slice to another.
  */
 import { CelError } from '../../lib/api/cel/errors.ts'
-import type { Program } from '../../lib/api/cel/program.ts'
+import type { CelProgram } from '../../lib/api/cel/program.ts'
 import { matchesNodeSelector } from '../../lib/api/core/node-affinity.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { compileSelector, deviceVariable } from '../../lib/api/resource/device-selector.ts'
@@ -25,7 +25,7 @@ export class Inventory {
   readonly #unusable: ResourceSliceSpec[] = []
   readonly #selectors = new Map<
     string,
-    { readonly program: Program; readonly verdicts: Map<Offer, boolean> }
+    { readonly program: CelProgram; readonly verdicts: Map<Offer, boolean> }
   >()
 
   constructor(slices: readonly Pick<ResourceSlice, 'metadata' | 'spec'>[]) {

@@ -13,7 +13,7 @@ import type { Offer } from './inventory.ts'
 
 type Amounts = Readonly<Record<string, string | number>>
 
-export interface Charge {
+export interface DeviceCharge {
   readonly key: string
   readonly amount: bigint
   readonly limit: bigint
@@ -25,12 +25,12 @@ export interface Charge {
  */
 const wholeDevice = 1n << 62n
 
-export class Ledger {
+export class DeviceLedger {
   readonly #used = new Map<string, bigint>()
-  readonly #base: Ledger | undefined
+  readonly #base: DeviceLedger | undefined
 
   /** A ledger on top of `base` does not change it. */
-  constructor(base?: Ledger) {
+  constructor(base?: DeviceLedger) {
     this.#base = base
   }
 
@@ -49,7 +49,10 @@ export class Ledger {
    * What an allocation of the whole device, or of a share of it, consumes. Only the device's first allocation
    * is charged for its counters.
    */
-  chargesFor({ id, driver, pool, spec, counterSets }: Offer, share: Amounts | undefined): readonly Charge[] {
+  chargesFor(
+    { id, driver, pool, spec, counterSets }: Offer,
+    share: Amounts | undefined,
+  ): readonly DeviceCharge[] {
     const counters = (this.#usedOf(id) > 0n ? [] : (spec.consumesCounters ?? [])).flatMap(
       ({ counterSet, counters: wanted }) =>
         Object.entries(wanted).map(([name, { value }]) => ({
@@ -66,11 +69,11 @@ export class Ledger {
     return [{ key: id, amount: share ? 1n : wholeDevice, limit: wholeDevice }, ...counters, ...capacities]
   }
 
-  fits(charges: readonly Charge[]): boolean {
+  fits(charges: readonly DeviceCharge[]): boolean {
     return charges.every(({ key, amount, limit }) => this.#usedOf(key) + amount <= limit)
   }
 
-  add(charges: readonly Charge[], sign: 1n | -1n = 1n): void {
+  add(charges: readonly DeviceCharge[], sign: 1n | -1n = 1n): void {
     for (const { key, amount } of charges) this.#used.set(key, (this.#used.get(key) ?? 0n) + sign * amount)
   }
 

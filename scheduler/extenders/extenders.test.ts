@@ -3,7 +3,7 @@ import { sleep } from '../../lib/platform/clock.ts'
 import type { HttpRequest, HttpResponse } from '../../lib/platform/network.ts'
 import { readAllText } from '../../lib/platform/async/read-all.ts'
 import { configuredCluster } from '../testing/configured-cluster.ts'
-import { nodeOf, podOf } from '../testing/objects.ts'
+import { nodeOfShape, podOfShape } from '../testing/objects.ts'
 
 const responseDelayMs = 200
 
@@ -19,7 +19,7 @@ async function setup(t: Test, fields: string, responses: Record<string, unknown>
     return { status: response === undefined ? 500 : 200, headers: {}, body: JSON.stringify(response ?? null) }
   }
   await network.listenHttp({ address: { host: 'x', port: 8888 }, tls: undefined, handler: { request } })
-  for (const name of ['n1', 'n2', 'n3']) cluster.setNode(nodeOf({ name }))
+  for (const name of ['n1', 'n2', 'n3']) cluster.setNode(nodeOfShape({ name }))
   return { cluster, calls }
 }
 
@@ -33,7 +33,7 @@ void t.test('an extender filters, scores and binds', async (t) => {
       b: {},
     },
   )
-  cluster.setPod(podOf({ name: 'p' }))
+  cluster.setPod(podOfShape({ name: 'p' }))
   await cluster.runUntilIdle()
   t.match(calls, [
     { Pod: { metadata: { name: 'p' } }, NodeNames: ['n1', 'n2', 'n3'] },
@@ -57,9 +57,9 @@ void t.test(
       'filterVerb: f, managedResources: [{name: x.test/gpu, ignoredByScheduler: true}]',
       responses,
     )
-    cluster.setPod(podOf({ name: 'plain' }))
+    cluster.setPod(podOfShape({ name: 'plain' }))
     cluster.setPod(
-      podOf({
+      podOfShape({
         name: 'gpu',
         spec: { containers: [{ name: 'c', resources: { requests: { 'x.test/gpu': '1' } } }] },
       }),
@@ -67,7 +67,7 @@ void t.test(
     await cluster.runUntilIdle()
     t.match(calls, [{ Pod: { metadata: { name: 'gpu' } }, Nodes: { items: { length: 3 } } }])
     t.match(cluster.messagesOf('gpu'), [/3 cold\. .* 3 Preemption is not helpful/])
-    const node = nodeOf({ name: 'n2' })
+    const node = nodeOfShape({ name: 'n2' })
     responses['f'] = { Nodes: { items: [node] } }
     cluster.setNode({ ...node, metadata: { ...node.metadata, annotations: { warm: 'yes' } } })
     await cluster.runUntilIdle()
@@ -77,8 +77,8 @@ void t.test(
 
 void t.test('filtering continues if an extender rejects the entire first sample', async (t) => {
   const { cluster } = await setup(t, 'filterVerb: f', { f: { NodeNames: ['n250'] } })
-  for (let index = 4; index <= 250; index += 1) cluster.setNode(nodeOf({ name: `n${index}` }))
-  cluster.setPod(podOf({ name: 'p' }))
+  for (let index = 4; index <= 250; index += 1) cluster.setNode(nodeOfShape({ name: `n${index}` }))
+  cluster.setPod(podOfShape({ name: 'p' }))
   await cluster.runUntilIdle()
   t.equal(cluster.nodeOf('p'), 'n250')
 })
@@ -97,7 +97,7 @@ void t.test('an extender failure keeps the pod pending, unless the extender is i
         `${fields}, ignorable: ${isIgnorable}, prioritizeVerb: broken, weight: 1`,
         { f },
       )
-      cluster.setPod(podOf({ name: 'p' }))
+      cluster.setPod(podOfShape({ name: 'p' }))
       await cluster.run(900)
       t.equal(cluster.nodeOf('p') !== undefined, isIgnorable)
       if (!isIgnorable) t.match(cluster.pod('p')?.status.conditions, [{ reason: 'SchedulerError', message }])
@@ -112,14 +112,14 @@ void t.test(
       e: { NodeNameToMetaVictims: { n3: { Pods: [{ UID: 'uid-on-n3' }] } } },
     })
     for (const priority of [1, 2, 3])
-      cluster.setPod(podOf({ name: `on-n${priority}`, nodeName: `n${priority}`, cpu: '4', priority }))
-    cluster.setPod(podOf({ name: 'brief', cpu: '4', priority: 9 }))
+      cluster.setPod(podOfShape({ name: `on-n${priority}`, nodeName: `n${priority}`, cpu: '4', priority }))
+    cluster.setPod(podOfShape({ name: 'brief', cpu: '4', priority: 9 }))
     await cluster.run(responseDelayMs / 2)
     cluster.removePod('default', 'brief')
     await cluster.runUntilIdle()
     t.match(calls, [{ NodeNameToVictims: { n1: { Pods: [{ metadata: { name: 'on-n1' } }] } } }])
     t.equal(cluster.pods().length, 3)
-    cluster.setPod(podOf({ name: 'p', cpu: '4', priority: 9 }))
+    cluster.setPod(podOfShape({ name: 'p', cpu: '4', priority: 9 }))
     await cluster.runUntilIdle()
     t.equal(cluster.nodeOf('p'), 'n3')
   },
@@ -127,9 +127,9 @@ void t.test(
 
 void t.test('a pod that is bound elsewhere during an extender call is not bound again', async (t) => {
   const { cluster } = await setup(t, 'filterVerb: f', { f: { NodeNames: ['n1'] } })
-  cluster.setPod(podOf({ name: 'p' }))
+  cluster.setPod(podOfShape({ name: 'p' }))
   await cluster.run(responseDelayMs / 2)
-  cluster.setPod(podOf({ name: 'p', nodeName: 'n2' }))
+  cluster.setPod(podOfShape({ name: 'p', nodeName: 'n2' }))
   await cluster.runUntilIdle()
   t.same([cluster.core.cache.nodeOf('uid-p'), cluster.bindings], ['n2', []])
 })

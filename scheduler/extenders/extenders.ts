@@ -9,8 +9,8 @@ import type { PodInfo } from '../cache/pod-info.ts'
 import type { QueueingHint } from '../framework/cluster-change.ts'
 import { maxNodeScore } from '../framework/extension-points.ts'
 import type { PluginScores } from '../framework/framework.ts'
-import type { Rejection } from '../framework/rejection.ts'
-import type { Candidate } from '../preemption.ts'
+import type { SchedulingRejection } from '../framework/rejection.ts'
+import type { PreemptionCandidate } from '../preemption.ts'
 import { extenderName, type ExtenderVerb, type HttpExtender, type PreemptionOffer } from './http-extender.ts'
 
 const maxExtenderScore = 10
@@ -48,8 +48,8 @@ export class Extenders {
     pod: PodInfo,
     nodes: readonly NodeInfo[],
     signal: AbortSignal,
-  ): Promise<ReadonlyMap<string, Rejection>> {
-    const rejections = new Map<string, Rejection>()
+  ): Promise<ReadonlyMap<string, SchedulingRejection>> {
+    const rejections = new Map<string, SchedulingRejection>()
     for (const extender of this.#handling('filterVerb', pod)) {
       const left = nodes.filter(({ name }) => !rejections.has(name))
       if (left.length === 0) break
@@ -81,7 +81,7 @@ export class Extenders {
   }
 
   /** The candidates that every extender accepts. */
-  async preempt(offer: PreemptionOffer, signal: AbortSignal): Promise<readonly Candidate[]> {
+  async preempt(offer: PreemptionOffer, signal: AbortSignal): Promise<readonly PreemptionCandidate[]> {
     let { candidates } = offer
     for (const extender of this.#handling('preemptVerb', offer.pod)) {
       if (candidates.length === 0) break

@@ -13,10 +13,10 @@ import type { Platform } from '../../lib/platform/platform.ts'
 import { readAll } from '../../lib/platform/async/read-all.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
-import type { Snapshot } from '../cache/snapshot.ts'
+import type { SchedulingSnapshot } from '../cache/snapshot.ts'
 import type { ExtenderSettings } from '../configuration/settings.ts'
-import { type Rejection, unresolvable, unschedulable } from '../framework/rejection.ts'
-import { byImportance, type Candidate } from '../preemption.ts'
+import { type SchedulingRejection, unresolvable, unschedulable } from '../framework/rejection.ts'
+import { byImportance, type PreemptionCandidate } from '../preemption.ts'
 
 /** The plugin name in rejections by extenders. */
 export const extenderName = 'Extender'
@@ -50,7 +50,7 @@ export class HttpExtender {
     pod: PodInfo,
     nodes: readonly NodeInfo[],
     signal: AbortSignal,
-  ): Promise<ReadonlyMap<string, Rejection>> {
+  ): Promise<ReadonlyMap<string, SchedulingRejection>> {
     return this.#call('filterVerb', this.#offer(pod, nodes), signal, (response) => {
       const kept = new Set([
         ...listOf(field(response, 'NodeNames')),
@@ -58,7 +58,7 @@ export class HttpExtender {
       ])
       const failed = mapOf(field(response, 'FailedNodes'))
       const unresolvableNodes = mapOf(field(response, 'FailedAndUnresolvableNodes'))
-      const rejectionOf = (name: string): Rejection =>
+      const rejectionOf = (name: string): SchedulingRejection =>
         unresolvableNodes.has(name)
           ? unresolvable(extenderName, String(unresolvableNodes.get(name)))
           : unschedulable(extenderName, String(failed.get(name) ?? 'node(s) were refused by an extender'))
@@ -77,7 +77,7 @@ export class HttpExtender {
   }
 
   /** Returns the accepted candidates, with the extender's choice of victims. */
-  preempt(offer: PreemptionOffer, signal: AbortSignal): Promise<readonly Candidate[]> {
+  preempt(offer: PreemptionOffer, signal: AbortSignal): Promise<readonly PreemptionCandidate[]> {
     const { pod, candidates, snapshot } = offer
     const victimsAs = (form: (victim: PodInfo) => object) =>
       Object.fromEntries(
@@ -153,11 +153,11 @@ export class HttpExtender {
 /** The preemption candidates for a pod. */
 export interface PreemptionOffer {
   readonly pod: PodInfo
-  readonly candidates: readonly Candidate[]
-  readonly snapshot: Snapshot
+  readonly candidates: readonly PreemptionCandidate[]
+  readonly snapshot: SchedulingSnapshot
 }
 
-function candidateOf(response: unknown, nodeName: string, snapshot: Snapshot): Candidate {
+function candidateOf(response: unknown, nodeName: string, snapshot: SchedulingSnapshot): PreemptionCandidate {
   const victims = listOf(field(response, 'Pods')).map((entry) => {
     const uid = field(entry, 'UID')
     const victim = snapshot.get(nodeName)?.pods.find((pod) => pod.uid === uid)

@@ -5,14 +5,14 @@
  *
  * Source: kube-scheduler framework `FitError`.
  */
-import type { Rejection } from './rejection.ts'
+import type { SchedulingRejection } from './rejection.ts'
 
 export interface Diagnosis {
   readonly nodesTotal: number
   /** Why each evaluated node was rejected. */
-  readonly rejections: ReadonlyMap<string, Rejection>
+  readonly rejections: ReadonlyMap<string, SchedulingRejection>
   /** Applies to every node that is not in `rejections`. */
-  readonly absentRejection: Rejection | undefined
+  readonly absentRejection: SchedulingRejection | undefined
   /** Set when preFilter rejected the pod. */
   readonly preFilterMessage: string
 }
@@ -47,7 +47,7 @@ export function formatDiagnosis(diagnosis: Diagnosis, postFilterMessage = ''): s
 
 function reasonHistogram(diagnosis: Diagnosis): readonly string[] {
   const counts = new Map<string, number>()
-  const count = (rejection: Rejection, times: number) => {
+  const count = (rejection: SchedulingRejection, times: number) => {
     for (const reason of rejection.reasons) counts.set(reason, (counts.get(reason) ?? 0) + times)
   }
   for (const rejection of diagnosis.rejections.values()) count(rejection, 1)

@@ -16,7 +16,7 @@ import type { PodInfo } from '../cache/pod-info.ts'
 import type { ClusterChange, QueueingHint } from './cluster-change.ts'
 import type { CycleState } from './cycle-state.ts'
 import type { Diagnosis } from './diagnosis.ts'
-import type { Rejection } from './rejection.ts'
+import type { SchedulingRejection } from './rejection.ts'
 
 /**
  * The points at which a profile enables plugins. `preFilter` goes with `filter`, and `preScore` with `score`.
@@ -54,7 +54,7 @@ export interface QueueSortPoint {
 
 export interface PreEnqueuePoint {
   /** A rejection keeps the pod out of the active queue until one of the plugin's hints requeues it. */
-  preEnqueue(pod: PodInfo): Rejection | undefined
+  preEnqueue(pod: PodInfo): SchedulingRejection | undefined
 }
 
 /** `skip`: nothing to filter for this pod. `nodeNames`: only these nodes need to be evaluated. */
@@ -62,7 +62,7 @@ export type PreFilterResult =
   | undefined
   | { readonly kind: 'skip' }
   | { readonly kind: 'only'; readonly nodeNames: ReadonlySet<string> }
-  | { readonly kind: 'rejected'; readonly rejection: Rejection }
+  | { readonly kind: 'rejected'; readonly rejection: SchedulingRejection }
 
 export interface PreFilterPoint {
   preFilter(state: CycleState, pod: PodInfo, nodes: readonly NodeInfo[]): PreFilterResult
@@ -78,7 +78,7 @@ export interface PreFilterAdjustPoint {
 }
 
 export interface FilterPoint {
-  filter(state: CycleState, pod: PodInfo, node: NodeInfo): Rejection | undefined
+  filter(state: CycleState, pod: PodInfo, node: NodeInfo): SchedulingRejection | undefined
 }
 
 /** `nominatedNodeName`: '' clears a nomination, undefined leaves it as it is. */
@@ -117,7 +117,7 @@ export interface NormalizeScorePoint {
 }
 
 export interface ReservePoint {
-  reserve(state: CycleState, pod: PodInfo, nodeName: string): Rejection | undefined
+  reserve(state: CycleState, pod: PodInfo, nodeName: string): SchedulingRejection | undefined
 }
 
 export interface UnreservePoint {
@@ -132,9 +132,12 @@ export interface PermitPoint {
     pod: PodInfo,
     nodeName: string,
   ):
-    | Rejection
+    | SchedulingRejection
     | undefined
-    | { readonly wait: (signal: AbortSignal) => Promise<Rejection | undefined>; readonly timeoutMs: number }
+    | {
+        readonly wait: (signal: AbortSignal) => Promise<SchedulingRejection | undefined>
+        readonly timeoutMs: number
+      }
 }
 
 export interface PreBindPoint {
@@ -143,7 +146,7 @@ export interface PreBindPoint {
     pod: PodInfo,
     nodeName: string,
     signal: AbortSignal,
-  ): Promise<Rejection | undefined>
+  ): Promise<SchedulingRejection | undefined>
 }
 
 export interface BindPoint {

@@ -5,7 +5,7 @@ import { nodeResourcesFit } from '../plugins/node-resources-fit.ts'
 import { Nominator } from '../queue/nominator.ts'
 import { fakeHandle } from '../testing/fake-handle.ts'
 import { ManualClock } from '../testing/manual-clock.ts'
-import { nodeOf, podOf } from '../testing/objects.ts'
+import { nodeOfShape, podOfShape } from '../testing/objects.ts'
 import { CycleState } from './cycle-state.ts'
 import { formatDiagnosis } from './diagnosis.ts'
 import type { Plugin } from './extension-points.ts'
@@ -20,14 +20,14 @@ function frameworkOf(...plugins: readonly Plugin[]): { framework: Framework; nom
   return { framework: new Framework({ pluginsAt: () => weighted, clock, nominator }), nominator }
 }
 
-const pod = podInfoOf(podOf({ name: 'p', cpu: '1', priority: 5 }))
-const node = nodeInfoOf(nodeOf({ name: 'n1', cpu: '1' }))
+const pod = podInfoOf(podOfShape({ name: 'p', cpu: '1', priority: 5 }))
+const node = nodeInfoOf(nodeOfShape({ name: 'n1', cpu: '1' }))
 
 void t.test('a nominated pod reserves capacity against pods of equal or lower priority', (t) => {
   const { framework, nominator } = frameworkOf(nodeResourcesFit(fakeHandle()))
-  nominator.nominate(podInfoOf(podOf({ name: 'equal', cpu: '1', priority: 5 })), 'n1')
+  nominator.nominate(podInfoOf(podOfShape({ name: 'equal', cpu: '1', priority: 5 })), 'n1')
   t.match(framework.filterWithNominated(new CycleState(), pod, node), { reasons: ['Insufficient cpu'] })
-  nominator.nominate(podInfoOf(podOf({ name: 'equal', cpu: '1', priority: 4 })), 'n1')
+  nominator.nominate(podInfoOf(podOfShape({ name: 'equal', cpu: '1', priority: 4 })), 'n1')
   t.equal(framework.filterWithNominated(new CycleState(), pod, node), undefined)
   nominator.nominate(pod, 'n1')
   t.equal(

@@ -23,7 +23,7 @@ import {
   type Plugin,
   type PostFilterResult,
 } from './extension-points.ts'
-import { type Rejection, unresolvable } from './rejection.ts'
+import { type SchedulingRejection, unresolvable } from './rejection.ts'
 
 export interface WeightedPlugin {
   readonly plugin: Plugin
@@ -35,9 +35,9 @@ export type PreFilterOutcome =
   | {
       readonly kind: 'go'
       readonly nodeNames: ReadonlySet<string> | undefined
-      readonly absent: Rejection | undefined
+      readonly absent: SchedulingRejection | undefined
     }
-  | { readonly kind: 'rejected'; readonly rejection: Rejection }
+  | { readonly kind: 'rejected'; readonly rejection: SchedulingRejection }
 
 /** The unweighted scores from one plugin or extender, in node order. */
 export interface PluginScores {
@@ -89,7 +89,7 @@ export class Framework {
     return a.sequence < b.sequence
   }
 
-  preEnqueue(pod: PodInfo): Rejection | undefined {
+  preEnqueue(pod: PodInfo): SchedulingRejection | undefined {
     for (const { plugin } of this.#at('preEnqueue')) {
       const rejection = plugin.preEnqueue?.(pod)
       if (rejection) return rejection
@@ -129,7 +129,7 @@ export class Framework {
   }
 
   /** The first rejection, by the profile's order. */
-  filter(state: CycleState, pod: PodInfo, node: NodeInfo): Rejection | undefined {
+  filter(state: CycleState, pod: PodInfo, node: NodeInfo): SchedulingRejection | undefined {
     for (const plugin of this.#needed.read(state) ?? this.#filters) {
       const rejection = plugin.filter?.(state, pod, node)
       if (rejection) return rejection
@@ -141,7 +141,7 @@ export class Framework {
    * Filters twice if pods are nominated to the node: once with them, and once without, because they may never
    * arrive and the pod may depend on them through affinity.
    */
-  filterWithNominated(state: CycleState, pod: PodInfo, node: NodeInfo): Rejection | undefined {
+  filterWithNominated(state: CycleState, pod: PodInfo, node: NodeInfo): SchedulingRejection | undefined {
     const nominated = this.#nominator
       .podsOn(node.name)
       .filter((other) => other.uid !== pod.uid && other.priority >= pod.priority)
@@ -192,7 +192,7 @@ export class Framework {
     return all
   }
 
-  reserve(state: CycleState, pod: PodInfo, nodeName: string): Rejection | undefined {
+  reserve(state: CycleState, pod: PodInfo, nodeName: string): SchedulingRejection | undefined {
     for (const { plugin } of this.#at('reserve')) {
       const rejection = plugin.reserve?.(state, pod, nodeName)
       if (rejection) return rejection
@@ -211,7 +211,7 @@ export class Framework {
     pod: PodInfo,
     nodeName: string,
     signal: AbortSignal,
-  ): Promise<Rejection | undefined> {
+  ): Promise<SchedulingRejection | undefined> {
     for (const { plugin } of this.#at('permit')) {
       const result = plugin.permit?.(state, pod, nodeName)
       if (result === undefined) continue
@@ -234,7 +234,7 @@ export class Framework {
     pod: PodInfo,
     nodeName: string,
     signal: AbortSignal,
-  ): Promise<Rejection | undefined> {
+  ): Promise<SchedulingRejection | undefined> {
     for (const { plugin } of this.#at('preBind')) {
       const rejection = await plugin.preBind?.(state, pod, nodeName, signal)
       if (rejection) return rejection
@@ -259,7 +259,7 @@ function intersection(a: ReadonlySet<string> | undefined, b: ReadonlySet<string>
   return a === undefined ? b : new Set(Array.from(a).filter((name) => b.has(name)))
 }
 
-function noNodeLeft(plugins: readonly string[]): Rejection {
+function noNodeLeft(plugins: readonly string[]): SchedulingRejection {
   const [first = ''] = plugins
   const reason =
     plugins.length === 1

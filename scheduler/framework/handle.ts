@@ -7,7 +7,7 @@ import type { Log } from '../../lib/platform/log.ts'
 import type { Random } from '../../lib/platform/random.ts'
 import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
-import type { Snapshot } from '../cache/snapshot.ts'
+import type { SchedulingSnapshot } from '../cache/snapshot.ts'
 import type { PluginArguments } from '../configuration/settings.ts'
 import type { ClaimWriter } from '../devices/claim-writes.ts'
 import type { DeviceView } from '../devices/device-view.ts'
@@ -35,7 +35,7 @@ export interface Handle {
   readonly features: Features
   readonly extenders: Extenders
   /** The current cycle's snapshot. */
-  snapshot(): Snapshot
+  snapshot(): SchedulingSnapshot
   /** The latest cached version of the pod, if its uid is unchanged. */
   podNow(pod: PodInfo): Pod | undefined
   /** Whether the pod is bound or assumed. When that ends, an `assignedPod` event follows. */

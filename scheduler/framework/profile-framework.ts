@@ -1,7 +1,7 @@
 /** Builds the plugins that a profile enables, one instance for all of a plugin's extension points. */
 import { assert } from '../../lib/platform/assert.ts'
 import type { Profile } from '../configuration/settings.ts'
-import { catalog } from '../plugins/catalog.ts'
+import { pluginCatalog } from '../plugins/catalog.ts'
 import { type FilterRunner, Framework } from './framework.ts'
 import type { Handle } from './handle.ts'
 
@@ -13,7 +13,7 @@ export function frameworkOf(profile: Profile, shared: Omit<Handle, 'args' | 'fil
     adjust: (...call) => framework.adjust(...call),
   }
   const plugins = new Map(
-    catalog.map(({ name, create }) => [name, create({ ...shared, filters, args: profile.args })]),
+    pluginCatalog.map(({ name, create }) => [name, create({ ...shared, filters, args: profile.args })]),
   )
   const framework: Framework = new Framework({
     clock: shared.clock,

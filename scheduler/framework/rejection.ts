@@ -12,7 +12,7 @@
  */
 export type RejectionCode = 'unschedulable' | 'unresolvable' | 'pending'
 
-export interface Rejection {
+export interface SchedulingRejection {
   readonly code: RejectionCode
   /** One or more, as shown in the pod's events. */
   readonly reasons: readonly string[]
@@ -20,11 +20,11 @@ export interface Rejection {
 }
 
 /** A rejection that preemption might resolve. */
-export function unschedulable(plugin: string, ...reasons: string[]): Rejection {
+export function unschedulable(plugin: string, ...reasons: string[]): SchedulingRejection {
   return { code: 'unschedulable', reasons, plugin }
 }
 
 /** A rejection that preemption on this node cannot resolve. */
-export function unresolvable(plugin: string, ...reasons: string[]): Rejection {
+export function unresolvable(plugin: string, ...reasons: string[]): SchedulingRejection {
   return { code: 'unresolvable', reasons, plugin }
 }

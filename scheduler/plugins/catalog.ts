@@ -10,7 +10,7 @@ import { imageLocality } from './image-locality.ts'
 import { interPodAffinity } from './inter-pod-affinity.ts'
 import { nodeAffinity } from './node-affinity.ts'
 import { nodeDeclaredFeatures } from './node-declared-features.ts'
-import { nodeName } from './node-name.ts'
+import { nodeNamePlugin } from './node-name.ts'
 import { nodePorts } from './node-ports.ts'
 import { nodeResourcesBalancedAllocation } from './node-resources-balanced-allocation.ts'
 import { nodeResourcesFit } from './node-resources-fit.ts'
@@ -24,11 +24,11 @@ import { volumeBinding } from './volume-binding.ts'
 import { volumeRestrictions } from './volume-restrictions.ts'
 import { volumeZone } from './volume-zone.ts'
 
-export const catalog: readonly CatalogEntry[] = [
+export const pluginCatalog: readonly CatalogEntry[] = [
   { name: 'SchedulingGates', create: schedulingGates, points: ['preEnqueue'] },
   { name: 'PrioritySort', create: prioritySort, points: ['queueSort'] },
   { name: 'NodeUnschedulable', create: nodeUnschedulable, points: ['filter'] },
-  { name: 'NodeName', create: nodeName, points: ['filter'] },
+  { name: 'NodeName', create: nodeNamePlugin, points: ['filter'] },
   { name: 'TaintToleration', create: taintToleration, points: ['filter', 'score'], weight: 3 },
   { name: 'NodeAffinity', create: nodeAffinity, points: ['filter', 'score'], weight: 2 },
   { name: 'NodePorts', create: nodePorts, points: ['filter'] },

@@ -15,8 +15,8 @@ import type { CycleState } from '../framework/cycle-state.ts'
 import { type Diagnosis, formatDiagnosis } from '../framework/diagnosis.ts'
 import type { Plugin, PostFilterResult } from '../framework/extension-points.ts'
 import type { Handle } from '../framework/handle.ts'
-import { type Rejection, unresolvable } from '../framework/rejection.ts'
-import { type Candidate, pickCandidate, selectVictims } from '../preemption.ts'
+import { type SchedulingRejection, unresolvable } from '../framework/rejection.ts'
+import { type PreemptionCandidate, pickCandidate, selectVictims } from '../preemption.ts'
 
 const name = 'DefaultPreemption'
 const disruptionReason = 'PreemptionByScheduler'
@@ -44,7 +44,7 @@ export function defaultPreemption(handle: Handle): Plugin {
     return now.metadata.deletionTimestamp === undefined || (isUnchanged && !isPreempted(victim))
   }
   const isInFlight = ({ isEvicting, victims }: Preemption) => isEvicting || victims.some(isUnseen)
-  const start = (pod: PodInfo, candidate: Candidate, decision: AbortController) => {
+  const start = (pod: PodInfo, candidate: PreemptionCandidate, decision: AbortController) => {
     for (const [uid, { pod: other }] of preemptions) if (!handle.podNow(other)) preemptions.delete(uid)
     const preemption: Preemption = { pod, victims: candidate.victims, isEvicting: true }
     preemptions.set(pod.uid, preemption)
@@ -116,7 +116,10 @@ function isPreempted({ pod }: PodInfo): boolean {
 function findCandidates(
   handle: Handle,
   cycle: { readonly state: CycleState; readonly pod: PodInfo; readonly diagnosis: Diagnosis },
-): { readonly candidates: readonly Candidate[]; readonly rejections: ReadonlyMap<string, Rejection> } {
+): {
+  readonly candidates: readonly PreemptionCandidate[]
+  readonly rejections: ReadonlyMap<string, SchedulingRejection>
+} {
   const { state, pod, diagnosis } = cycle
   const { nodes } = handle.snapshot()
   const couldHelp = ({ name: nodeName }: NodeInfo) =>
@@ -127,8 +130,8 @@ function findCandidates(
   const wanted = Math.max(Math.floor((potential.length * percent) / 100), least, 1)
   const budgets = handle.listers.disruptionBudgets()
   const trial = { filters: handle.filters, state, pod, budgets }
-  const candidates: Candidate[] = []
-  const rejections = new Map<string, Rejection>()
+  const candidates: PreemptionCandidate[] = []
+  const rejections = new Map<string, SchedulingRejection>()
   const offset = potential.length > 0 ? handle.random.int(potential.length) : 0
   for (let step = 0; step < potential.length && candidates.length < wanted; step += 1) {
     const node = potential[(offset + step) % potential.length]
@@ -140,7 +143,10 @@ function findCandidates(
   return { candidates, rejections }
 }
 
-function nothingFound(handle: Handle, rejections: ReadonlyMap<string, Rejection>): PostFilterResult {
+function nothingFound(
+  handle: Handle,
+  rejections: ReadonlyMap<string, SchedulingRejection>,
+): PostFilterResult {
   const text = formatDiagnosis({
     nodesTotal: handle.snapshot().nodes.length,
     rejections,
@@ -153,7 +159,7 @@ function nothingFound(handle: Handle, rejections: ReadonlyMap<string, Rejection>
 /** Returns false if a victim could not be deleted. */
 async function evict(
   handle: Handle,
-  preemption: { readonly candidate: Candidate; readonly pod: PodInfo },
+  preemption: { readonly candidate: PreemptionCandidate; readonly pod: PodInfo },
   signal: AbortSignal,
 ): Promise<boolean> {
   const { candidate, pod } = preemption

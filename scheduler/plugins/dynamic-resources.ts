@@ -11,9 +11,9 @@
 import { matchesNodeSelector } from '../../lib/api/core/node-affinity.ts'
 import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
 import { controllerOf } from '../../lib/api/meta/owner.ts'
-import { parseTime } from '../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../lib/api/meta/time.ts'
 import type { Node, ResourceClaim } from '../../lib/api/persisted.ts'
-import { claimNameOf, claimNamesOf } from '../../lib/api/resource/pod-claims.ts'
+import { resourceClaimNameOf, resourceClaimNamesOf } from '../../lib/api/resource/pod-claims.ts'
 import { consumersMax, shareIdOf } from '../../lib/api/resource/resource-claim.ts'
 import { formatTime, sleep } from '../../lib/platform/clock.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
@@ -22,7 +22,7 @@ import { allocationOf } from '../devices/allocation-result.ts'
 import {
   allocate,
   alternativesOf,
-  type Choice,
+  type DeviceChoice,
   type DeviceSupply,
   type WantedClaim,
 } from '../devices/allocator.ts'
@@ -41,7 +41,7 @@ interface Findings {
   readonly claims: readonly ResourceClaim[]
   readonly wanted: ReadonlyMap<ResourceClaim, WantedClaim>
   readonly supply: DeviceSupply
-  readonly choices: Map<string, readonly Choice[]>
+  readonly choices: Map<string, readonly DeviceChoice[]>
   /** Allocated claims that ruled out a node. */
   readonly obstacles: Set<ResourceClaim>
   /** Set by reserve: the claims, each with an allocation. */
@@ -147,7 +147,7 @@ function isRelevant(pod: PodInfo, change: ClusterChange): boolean {
   if (change.resource !== 'resourceClaim') return true
   const { previous, next } = change
   const isOwn =
-    next?.metadata.namespace === pod.namespace && claimNamesOf(pod.pod).includes(next.metadata.name)
+    next?.metadata.namespace === pod.namespace && resourceClaimNamesOf(pod.pod).includes(next.metadata.name)
   return isOwn || (previous !== undefined && !next?.status.allocation)
 }
 
@@ -155,7 +155,7 @@ function isRelevant(pod: PodInfo, change: ClusterChange): boolean {
 function claimsOf(view: DeviceView, pod: PodInfo): ReadonlySet<ResourceClaim> | string {
   const claims = new Set<ResourceClaim>()
   for (const entry of pod.pod.spec.resourceClaims ?? []) {
-    const claimName = claimNameOf(pod.pod, entry)
+    const claimName = resourceClaimNameOf(pod.pod, entry)
     if (claimName === null) continue
     if (claimName === undefined)
       return `waiting for a ResourceClaim to be made from the template "${entry.resourceClaimTemplateName}"`
@@ -222,7 +222,7 @@ function plannedClaims(
 }
 
 /** Prefers the nodes on which requests get their earlier alternatives. */
-function preferenceOf(choices: readonly Choice[]): number {
+function preferenceOf(choices: readonly DeviceChoice[]): number {
   const ranks = [...new Set(choices.map(({ alternative }) => alternative))].map(({ rank }) => rank)
   return Math.round(maxNodeScore / (1 + ranks.reduce((sum, rank) => sum + rank, 0)))
 }
@@ -236,7 +236,7 @@ function readinessOf({ status }: ResourceClaim, nowMs: number): 'ready' | 'waiti
     isWaiting ||= result.bindingConditions?.some((type) => !isConditionTrue(conditions, type)) ?? false
   }
   if (!isWaiting) return 'ready'
-  return nowMs > (parseTime(status.allocation?.allocationTimestamp) ?? nowMs) + bindingTimeoutMs
+  return nowMs > (parseApiTime(status.allocation?.allocationTimestamp) ?? nowMs) + bindingTimeoutMs
     ? 'failed'
     : 'waiting'
 }

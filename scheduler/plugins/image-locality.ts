@@ -3,7 +3,7 @@
  * nodes that have it, so that a rare image does not attract every pod to one node.
  */
 import type { NodeInfo } from '../cache/node-info.ts'
-import type { Snapshot } from '../cache/snapshot.ts'
+import type { SchedulingSnapshot } from '../cache/snapshot.ts'
 import { StateSlot } from '../framework/cycle-state.ts'
 import { maxNodeScore, type Plugin } from '../framework/extension-points.ts'
 import type { Handle } from '../framework/handle.ts'
@@ -38,7 +38,7 @@ export function imageLocality(handle: Handle): Plugin {
   }
 }
 
-function spreadBytes(name: string, node: NodeInfo, snapshot: Snapshot): number {
+function spreadBytes(name: string, node: NodeInfo, snapshot: SchedulingSnapshot): number {
   const bytes = node.imageBytes.get(name)
   if (bytes === undefined || snapshot.nodes.length === 0) return 0
   return Math.floor(bytes * (snapshot.nodesWithImage(name) / snapshot.nodes.length))

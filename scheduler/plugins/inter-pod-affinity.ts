@@ -20,7 +20,7 @@ import {
   type Plugin,
 } from '../framework/extension-points.ts'
 import type { Handle } from '../framework/handle.ts'
-import { type Rejection, unresolvable, unschedulable } from '../framework/rejection.ts'
+import { type SchedulingRejection, unresolvable, unschedulable } from '../framework/rejection.ts'
 
 const name = 'InterPodAffinity'
 
@@ -124,7 +124,7 @@ function check(
   pod: PodInfo,
   node: NodeInfo,
   matchesTerm: TermMatcher,
-): Rejection | undefined {
+): SchedulingRejection | undefined {
   const { required, requiredAnti } = pod.affinity
   const has = (counts: Counts, { topologyKey }: AffinityTerm) => {
     const value = node.labels[topologyKey]
@@ -143,7 +143,7 @@ function check(
   return undefined
 }
 
-function affinityUnmet(): Rejection {
+function affinityUnmet(): SchedulingRejection {
   return unresolvable(name, "node(s) didn't match pod affinity rules")
 }
 

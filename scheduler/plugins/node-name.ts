@@ -4,7 +4,7 @@ import { unresolvable } from '../framework/rejection.ts'
 
 const name = 'NodeName'
 
-export function nodeName(): Plugin {
+export function nodeNamePlugin(): Plugin {
   return {
     name,
     hints: [{ resource: 'node', actions: ['add'] }],

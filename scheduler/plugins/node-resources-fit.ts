@@ -7,7 +7,7 @@ import type { NodeInfo } from '../cache/node-info.ts'
 import { type PodInfo, podInfoOf } from '../cache/pod-info.ts'
 import type { ClusterChange, Plugin } from '../framework/extension-points.ts'
 import type { Handle } from '../framework/handle.ts'
-import type { Rejection } from '../framework/rejection.ts'
+import type { SchedulingRejection } from '../framework/rejection.ts'
 import { allocationScore } from './resources/scoring.ts'
 
 const name = 'NodeResourcesFit'
@@ -41,7 +41,11 @@ export function nodeResourcesFit(handle: Handle): Plugin {
       const shortages = findShortages(pod, node, isIgnored)
       if (shortages.length === 0) return undefined
       const code = shortages.some(({ isUnresolvable }) => isUnresolvable) ? 'unresolvable' : 'unschedulable'
-      return { code, plugin: name, reasons: shortages.map(({ reason }) => reason) } satisfies Rejection
+      return {
+        code,
+        plugin: name,
+        reasons: shortages.map(({ reason }) => reason),
+      } satisfies SchedulingRejection
     },
     score: (_state, pod, node) => allocationScore(args, pod, node),
   }

@@ -8,12 +8,12 @@ import { Framework, totalAt } from '../framework/framework.ts'
 import type { Handle } from '../framework/handle.ts'
 import { Nominator } from '../queue/nominator.ts'
 import { ManualClock } from '../testing/manual-clock.ts'
-import { type NodeShape, nodeOf, podOf, type PodShape } from '../testing/objects.ts'
+import { type NodeShape, nodeOfShape, podOfShape, type PodShape } from '../testing/objects.ts'
 import { fakeHandle } from '../testing/fake-handle.ts'
 import { imageLocality } from './image-locality.ts'
 import { interPodAffinity } from './inter-pod-affinity.ts'
 import { nodeAffinity } from './node-affinity.ts'
-import { nodeName } from './node-name.ts'
+import { nodeNamePlugin } from './node-name.ts'
 import { nodePorts } from './node-ports.ts'
 import { nodeResourcesBalancedAllocation } from './node-resources-balanced-allocation.ts'
 import { nodeResourcesFit } from './node-resources-fit.ts'
@@ -27,8 +27,8 @@ type Create = (handle: Handle) => Plugin
 
 function nodeWith(shape: NodeShape, pods: readonly PodShape[] = []): NodeInfo {
   return nodeInfoOf(
-    nodeOf(shape),
-    pods.map((pod) => podInfoOf(podOf({ ...pod, nodeName: shape.name }))),
+    nodeOfShape(shape),
+    pods.map((pod) => podInfoOf(podOfShape({ ...pod, nodeName: shape.name }))),
   )
 }
 
@@ -63,14 +63,14 @@ function scores(
 }
 
 function pod(shape: Partial<PodShape> & { spec?: Partial<PodSpec> } = {}): PodInfo {
-  return podInfoOf(podOf({ name: 'incoming', ...shape }))
+  return podInfoOf(podOfShape({ name: 'incoming', ...shape }))
 }
 
 const noSchedule: Taint = { key: 'k', value: 'v', effect: 'NoSchedule' }
 
 void t.test('NodeName, NodeUnschedulable and TaintToleration use the upstream messages', (t) => {
   const here = nodeWith({ name: 'n1' })
-  t.same(verdicts(nodeName, pod({ spec: { nodeName: 'n2' } }), [here]), [
+  t.same(verdicts(nodeNamePlugin, pod({ spec: { nodeName: 'n2' } }), [here]), [
     "unresolvable: node(s) didn't match the requested node name",
   ])
   const cordoned = nodeWith({ name: 'n1', unschedulable: true })
@@ -406,7 +406,7 @@ void t.test(
   (t) => {
     const [hint] = interPodAffinity(fakeHandle({})).hints ?? []
     const worth = (incoming: PodInfo, action: 'add' | 'delete', other: PodShape) => {
-      const object = podOf(other)
+      const object = podOfShape(other)
       const side = action === 'add' ? { next: object } : { previous: object }
       return hint?.shouldRequeue?.(incoming, { resource: 'assignedPod', action, ...side })
     }

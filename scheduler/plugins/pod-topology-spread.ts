@@ -10,7 +10,7 @@
 import { matchesLabels } from '../../lib/api/meta/selector.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
-import type { Snapshot } from '../cache/snapshot.ts'
+import type { SchedulingSnapshot } from '../cache/snapshot.ts'
 import { type CycleState, StateSlot } from '../framework/cycle-state.ts'
 import {
   type ClusterChange,
@@ -19,7 +19,7 @@ import {
   type Plugin,
 } from '../framework/extension-points.ts'
 import type { Handle } from '../framework/handle.ts'
-import { type Rejection, unresolvable, unschedulable } from '../framework/rejection.ts'
+import { type SchedulingRejection, unresolvable, unschedulable } from '../framework/rejection.ts'
 import {
   type Constraint,
   constraintsOf,
@@ -108,7 +108,11 @@ function concernsConstraints(pod: PodInfo, change: ClusterChange, handle: Handle
   )
 }
 
-function countHard(constraints: readonly Constraint[], pod: PodInfo, snapshot: Snapshot): HardState {
+function countHard(
+  constraints: readonly Constraint[],
+  pod: PodInfo,
+  snapshot: SchedulingSnapshot,
+): HardState {
   const counts = constraints.map((constraint) => {
     const { topologyKey, selector } = constraint
     const isEligible = (node: NodeInfo) => hasAllKeys(node, constraints) && countsNode(constraint, pod, node)
@@ -160,7 +164,7 @@ function checkSkew(
   { constraints, counts, least }: HardState,
   pod: PodInfo,
   node: NodeInfo,
-): Rejection | undefined {
+): SchedulingRejection | undefined {
   for (const [index, constraint] of constraints.entries()) {
     const domain = node.labels[constraint.topologyKey]
     if (domain === undefined) return unresolvable(name, labelReason)
@@ -176,7 +180,7 @@ function countSoft(options: {
   readonly needsAllKeys: boolean
   readonly pod: PodInfo
   readonly feasible: readonly NodeInfo[]
-  readonly snapshot: Snapshot
+  readonly snapshot: SchedulingSnapshot
 }): SoftState {
   const { constraints, needsAllKeys, pod, feasible, snapshot } = options
   const isIgnored = (node: NodeInfo) => needsAllKeys && !hasAllKeys(node, constraints)

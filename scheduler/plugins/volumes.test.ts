@@ -19,18 +19,20 @@ import { storageClasses } from '../../lib/api/storage/storage-class.ts'
 import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
 import type { PersistentVolumeSpec } from '../../lib/api/types.ts'
 import { configuredCluster } from '../testing/configured-cluster.ts'
-import type { CoreCluster } from '../testing/core-cluster.ts'
-import { nodeOf, podOf } from '../testing/objects.ts'
+import type { SchedulerTestCluster } from '../testing/core-cluster.ts'
+import { nodeOfShape, podOfShape } from '../testing/objects.ts'
 
-function clusterOf(t: Test, nodes: number): CoreCluster {
+function clusterOf(t: Test, nodes: number): SchedulerTestCluster {
   const cluster = configuredCluster(t)
   for (let index = 1; index <= nodes; index += 1)
-    cluster.setNode(nodeOf({ name: `n${index}`, labels: { 'topology.kubernetes.io/zone': `z${index}` } }))
+    cluster.setNode(
+      nodeOfShape({ name: `n${index}`, labels: { 'topology.kubernetes.io/zone': `z${index}` } }),
+    )
   return cluster
 }
 
 const using = (name: string, ...claims: readonly string[]) =>
-  podOf({
+  podOfShape({
     name,
     spec: {
       volumes: claims.map((claimName) => ({ name: claimName, persistentVolumeClaim: { claimName } })),
@@ -87,7 +89,11 @@ function classOf(name: string, provisioner: string): StorageClass {
 }
 
 /** A claim and its volume, both bound. */
-function putBound(cluster: CoreCluster, claim: PersistentVolumeClaim, volume: PersistentVolume): void {
+function putBound(
+  cluster: SchedulerTestCluster,
+  claim: PersistentVolumeClaim,
+  volume: PersistentVolume,
+): void {
   cluster.api.set(persistentVolumes, volumeBoundTo(volume, claim))
   cluster.api.set(persistentVolumeClaims, claimBoundTo(claim, volume))
 }
@@ -182,14 +188,14 @@ void t.test('a volume is provisioned for the selected node, and a failure causes
 
 void t.test('hundreds of pods that wait for provisioning do not block other pods', async (t) => {
   const cluster = clusterOf(t, 1)
-  cluster.setNode(nodeOf({ name: 'big', cpu: '1000', memory: '1000Gi', pods: 1000 }))
+  cluster.setNode(nodeOfShape({ name: 'big', cpu: '1000', memory: '1000Gi', pods: 1000 }))
   cluster.api.set(storageClasses, classOf('made', 'example.com/absent'))
   for (let index = 0; index < 300; index += 1) {
     cluster.api.set(persistentVolumeClaims, claimOf(`c${index}`, { storageClassName: 'made' }))
     cluster.setPod(using(`p${index}`, `c${index}`))
   }
   await cluster.run(500)
-  cluster.setPod(podOf({ name: 'plain' }))
+  cluster.setPod(podOfShape({ name: 'plain' }))
   await cluster.run(100)
   t.ok(cluster.nodeOf('plain'))
 })

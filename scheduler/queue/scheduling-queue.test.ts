@@ -3,15 +3,19 @@ import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { type PodInfo, podInfoOf } from '../cache/pod-info.ts'
 import type { ClusterChange, QueueingHint } from '../framework/cluster-change.ts'
-import type { Rejection } from '../framework/rejection.ts'
+import type { SchedulingRejection } from '../framework/rejection.ts'
 import { prioritySort } from '../plugins/priority-sort.ts'
 import { ManualClock } from '../testing/manual-clock.ts'
-import { nodeOf, podOf, type PodShape } from '../testing/objects.ts'
+import { nodeOfShape, podOfShape, type PodShape } from '../testing/objects.ts'
 import type { QueuedPod } from './queued-pod.ts'
 import { SchedulingQueue } from './scheduling-queue.ts'
 
-const nodeAdded: ClusterChange = { resource: 'node', action: 'add', next: nodeOf({ name: 'n1' }) }
-const podGone: ClusterChange = { resource: 'assignedPod', action: 'delete', previous: podOf({ name: 'x' }) }
+const nodeAdded: ClusterChange = { resource: 'node', action: 'add', next: nodeOfShape({ name: 'n1' }) }
+const podGone: ClusterChange = {
+  resource: 'assignedPod',
+  action: 'delete',
+  previous: podOfShape({ name: 'x' }),
+}
 const byNode = { rejectedBy: new Set(['NeedsNode']), pendingOn: new Set<string>() }
 const byError = { rejectedBy: new Set<string>(), pendingOn: new Set<string>() }
 
@@ -23,7 +27,7 @@ interface Setup {
 function setup(
   options: {
     hints?: readonly (readonly [string, readonly QueueingHint[]])[]
-    preEnqueue?: (pod: PodInfo) => Rejection | undefined
+    preEnqueue?: (pod: PodInfo) => SchedulingRejection | undefined
     changesInFlightMax?: number
   } = {},
 ): Setup {
@@ -44,7 +48,7 @@ function setup(
 }
 
 function info(shape: PodShape): PodInfo {
-  return podInfoOf(podOf(shape))
+  return podInfoOf(podOfShape(shape))
 }
 
 function popped(queue: SchedulingQueue): QueuedPod {
@@ -171,7 +175,7 @@ void t.test('an unschedulable pod is retried after five minutes without a releva
 void t.test('a gated pod is never popped until it is ungated', (t) => {
   let isOpen = false
   const hints = [['Gate', [{ resource: 'ownPod', actions: ['updateGates'] }]]] as const
-  const preEnqueue = (): Rejection | undefined =>
+  const preEnqueue = (): SchedulingRejection | undefined =>
     isOpen ? undefined : { code: 'unresolvable', plugin: 'Gate', reasons: ['closed'] }
   const { queue, clock } = setup({ hints, preEnqueue })
   const gated = info({ name: 'a', spec: { schedulingGates: [{ name: 'g' }] } })
@@ -320,7 +324,7 @@ function applyStep(
 
 void t.test('a retried pod waits out its backoff, even if the queue is otherwise empty', async (t) => {
   const { clock, queue } = setup()
-  const info = podInfoOf(podOf({ name: 'a' }))
+  const info = podInfoOf(podOfShape({ name: 'a' }))
   queue.add(info)
   const popped = queue.pop()
   if (popped) queue.requeue(popped, info, byNode)

@@ -23,7 +23,7 @@ import type { Clock, Timer } from '../../lib/platform/clock.ts'
 import { type PodInfo } from '../cache/pod-info.ts'
 import { type ClusterChange, hintCovers, type QueueingHint } from '../framework/cluster-change.ts'
 import type { Orderable } from '../framework/extension-points.ts'
-import type { Rejection } from '../framework/rejection.ts'
+import type { SchedulingRejection } from '../framework/rejection.ts'
 import { KeyedHeap } from './heap.ts'
 import { InFlight } from './in-flight.ts'
 import { Nominator } from './nominator.ts'
@@ -38,7 +38,7 @@ const flushPeriodMs = 30_000
 export interface QueueOptions {
   readonly clock: Clock
   readonly less: (a: Orderable, b: Orderable) => boolean
-  readonly preEnqueue: (pod: PodInfo) => Rejection | undefined
+  readonly preEnqueue: (pod: PodInfo) => SchedulingRejection | undefined
   /** The hints of a plugin in the pod's profile. */
   readonly hintsOf: (pod: PodInfo, plugin: string) => readonly QueueingHint[]
   readonly initialBackoffMs?: number

@@ -5,7 +5,7 @@ import { persistentVolumes } from '../../lib/api/core/persistent-volume.ts'
 import { pods } from '../../lib/api/core/pod.ts'
 import type { Kind } from '../../lib/api/kind.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
-import { nothing, type Selector } from '../../lib/api/meta/selector.ts'
+import { nothingSelector, type Selector } from '../../lib/api/meta/selector.ts'
 import { conflict } from '../../lib/api/meta/status.ts'
 import type { Node, Persisted, Pod } from '../../lib/api/persisted.ts'
 import { csiNodes } from '../../lib/api/storage/csi-node.ts'
@@ -16,8 +16,8 @@ import { sleep } from '../../lib/platform/clock.ts'
 import { NetworkError } from '../../lib/platform/network.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import { feedCore } from '../cluster-events.ts'
-import { defaultSettings } from '../configuration/plugin-selection.ts'
-import { createSchedulerApi, type EventText, type SchedulerApi } from '../scheduler-api.ts'
+import { defaultSchedulerSettings } from '../configuration/plugin-selection.ts'
+import { createSchedulerApi, type SchedulingEventText, type SchedulerApi } from '../scheduler-api.ts'
 import { SchedulerCore } from '../scheduler-core.ts'
 import { StorageView } from '../storage-view.ts'
 import { emptyStorage } from './empty-storage.ts'
@@ -25,10 +25,10 @@ import { emptyStorage } from './empty-storage.ts'
 /** The injected outcome of a bind request. */
 export type BindResult = 'ok' | 'refused' | 'lost before' | 'lost after' | 'hangs'
 
-export class CoreCluster extends TestWorld {
+export class SchedulerTestCluster extends TestWorld {
   readonly platform = this.store.platform
   readonly core: SchedulerCore
-  readonly events: { readonly pod: string; readonly event: EventText }[] = []
+  readonly events: { readonly pod: string; readonly event: SchedulingEventText }[] = []
   readonly bindings: { readonly pod: string; readonly nodeName: string }[] = []
   readonly storage = emptyStorage()
   /** The delay of pod events. Other informers have none. */
@@ -40,12 +40,12 @@ export class CoreCluster extends TestWorld {
   outcomeOf: () => BindResult = () => 'ok'
   /** Runs before each deletion, and can refuse it by throwing. */
   onRemove: () => void = () => {}
-  selectorOf: (pod: PodInfo) => Selector = () => nothing
+  selectorOf: (pod: PodInfo) => Selector = () => nothingSelector
   readonly #stop = new AbortController()
   /** Pending requests, pod terminations and informer events. */
   #inFlight = 0
 
-  constructor(seed = 1n, settings = defaultSettings()) {
+  constructor(seed = 1n, settings = defaultSchedulerSettings()) {
     super(seed, 's1')
     const caches = { nodes: new Cache<Node>(), pods: new Cache<Pod>(), storage: this.storage }
     this.core = new SchedulerCore({

@@ -1,6 +1,6 @@
 /** An empty plugin handle for tests. */
 import { defaultFeatures } from '../../lib/api/features.ts'
-import { nothing } from '../../lib/api/meta/selector.ts'
+import { nothingSelector } from '../../lib/api/meta/selector.ts'
 import { silentLog } from '../../lib/platform/log.ts'
 import { seededRandom } from '../../lib/platform/random.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
@@ -25,7 +25,7 @@ export function fakeHandle(parts: Partial<Handle> = {}): Handle {
     nominator: new Nominator(),
     listers: {
       disruptionBudgets: () => [],
-      defaultSelector: () => nothing,
+      defaultSelector: () => nothingSelector,
       namespaceLabels: () => undefined,
       storage: new StorageView(emptyStorage()),
     },

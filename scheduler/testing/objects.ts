@@ -18,7 +18,7 @@ export interface PodShape {
   readonly owner?: string
 }
 
-export function podOf(shape: PodShape): Pod {
+export function podOfShape(shape: PodShape): Pod {
   const { name, namespace = 'default', cpu, memory, priority, nodeName, hostPort } = shape
   const requests: Record<string, string> = {}
   if (cpu !== undefined) requests.cpu = cpu
@@ -66,7 +66,7 @@ export interface NodeShape {
   readonly extra?: Readonly<Record<string, string>>
 }
 
-export function nodeOf(shape: NodeShape): Node {
+export function nodeOfShape(shape: NodeShape): Node {
   const { name, cpu = '4', memory = '8Gi', pods = 110, labels, taints, unschedulable, images, extra } = shape
   return {
     apiVersion: 'v1',

@@ -4,8 +4,8 @@
  * number (31–59 in `command.ts`; 30 wraps a command with its caller).
  */
 import { unreachable } from '../../lib/platform/assert.ts'
-import { showValue } from '../../lib/platform/encoding/msgpack.ts'
-import { Refusal } from '../errors.ts'
+import { describeDecoded } from '../../lib/platform/encoding/msgpack.ts'
+import { StoreRefusal } from '../errors.ts'
 import { fromKeyText, toKeyText } from '../mvcc/key.ts'
 import { parseBytes, parseCount, parseList, parseOptionalText, parseText } from '../parse.ts'
 
@@ -85,7 +85,7 @@ export function actionCells(action: AuthAction): readonly unknown[] {
 }
 
 /** The inverse of `actionCells`. @throws Refusal `invalid-argument` */
-export function parseAction(cells: readonly unknown[]): AuthAction {
+export function parseAuthAction(cells: readonly unknown[]): AuthAction {
   const user = () => parseText(cells[1], 'user')
   const role = (at = 1) => parseText(cells[at], 'role')
   switch (cells[0]) {
@@ -123,7 +123,7 @@ export function parseAction(cells: readonly unknown[]): AuthAction {
         rangeEnd: parseKey(cells[3], 'range end'),
       }
     default:
-      throw new Refusal('invalid-argument', `unknown auth command ${showValue(cells[0])}`)
+      throw new StoreRefusal('invalid-argument', `unknown auth command ${describeDecoded(cells[0])}`)
   }
 }
 
@@ -134,7 +134,7 @@ export function permissionCells({ type, key, rangeEnd }: Permission): readonly u
 /** The inverse of `permissionCells`. @throws Refusal `invalid-argument` */
 export function parsePermission(cells: readonly unknown[]): Permission {
   const type = permissionTypes[parseCount(cells[0], 'permission type')]
-  if (type === undefined) throw new Refusal('invalid-argument', 'unknown permission type')
+  if (type === undefined) throw new StoreRefusal('invalid-argument', 'unknown permission type')
   return { type, key: parseKey(cells[1], 'key'), rangeEnd: parseKey(cells[2], 'range end') }
 }
 

@@ -5,7 +5,7 @@
  */
 import { parseCount, parseFlag, parseList, parseOptionalText, parseText } from '../parse.ts'
 import { parsePermission, permissionCells } from './actions.ts'
-import type { AuthContents, Role, User } from './auth-state.ts'
+import type { AuthContents, StoreRole, StoreUser } from './auth-state.ts'
 
 /** Returns null if auth has never been used, which matches metadata written before auth existed. */
 export function authCells({ isEnabled, revision, users, roles }: AuthContents): readonly unknown[] | null {
@@ -30,7 +30,7 @@ export function parseAuthContents(value: unknown): AuthContents | undefined {
   }
 }
 
-function parseUser(cells: readonly unknown[]): User {
+function parseUser(cells: readonly unknown[]): StoreUser {
   return {
     name: parseText(cells[0], 'user'),
     passwordHash: parseOptionalText(cells[1], 'password hash'),
@@ -38,7 +38,7 @@ function parseUser(cells: readonly unknown[]): User {
   }
 }
 
-function parseRole(cells: readonly unknown[]): Role {
+function parseRole(cells: readonly unknown[]): StoreRole {
   return {
     name: parseText(cells[0], 'role'),
     permissions: parseList(cells[1], 'permissions').map((each) =>

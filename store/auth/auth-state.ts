@@ -10,12 +10,12 @@
  */
 import { unreachable } from '../../lib/platform/assert.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import { Refusal } from '../errors.ts'
+import { StoreRefusal } from '../errors.ts'
 import type { KeyRange } from '../mvcc/key.ts'
 import type { AuthAction, Caller, Permission, PermissionType } from './actions.ts'
 import { coversRange, type KeyRanges, mergeRanges } from './key-ranges.ts'
 
-export interface User {
+export interface StoreUser {
   readonly name: string
   /** A bcrypt hash string; undefined if the user has no password. */
   readonly passwordHash: string | undefined
@@ -23,7 +23,7 @@ export interface User {
   readonly roles: readonly string[]
 }
 
-export interface Role {
+export interface StoreRole {
   readonly name: string
   /** Sorted by key and not merged. */
   readonly permissions: readonly Permission[]
@@ -36,8 +36,8 @@ export const root = 'root'
 export interface AuthContents {
   readonly isEnabled: boolean
   readonly revision: number
-  readonly users: readonly User[]
-  readonly roles: readonly Role[]
+  readonly users: readonly StoreUser[]
+  readonly roles: readonly StoreRole[]
 }
 
 interface Rights {
@@ -46,8 +46,8 @@ interface Rights {
 }
 
 export class AuthState {
-  readonly #users = new Map<string, User>()
-  readonly #roles = new Map<string, Role>()
+  readonly #users = new Map<string, StoreUser>()
+  readonly #roles = new Map<string, StoreRole>()
   /** Caches each user's merged key ranges. Cleared on every change. */
   readonly #rights = new Map<string, Rights>()
   #isEnabled = false
@@ -62,11 +62,11 @@ export class AuthState {
     return this.#revision
   }
 
-  user(name: string): User | undefined {
+  user(name: string): StoreUser | undefined {
     return this.#users.get(name)
   }
 
-  role(name: string): Role | undefined {
+  role(name: string): StoreRole | undefined {
     return this.#roles.get(name)
   }
 
@@ -116,7 +116,7 @@ export class AuthState {
     if (!this.#isEnabled) return
     const user = this.#userOf(caller)
     if (!user.roles.includes(root)) {
-      throw new Refusal('permission-denied', `user ${user.name} does not have the role root`)
+      throw new StoreRefusal('permission-denied', `user ${user.name} does not have the role root`)
     }
   }
 
@@ -128,7 +128,7 @@ export class AuthState {
     if (!this.#isEnabled) return
     const { user: name, authRevision } = this.#named(caller)
     if (authRevision < this.#revision) {
-      throw new Refusal(
+      throw new StoreRefusal(
         'auth-old-revision',
         `users or roles changed (auth revision ${this.#revision}) after the request of ${name} was checked at ${authRevision}; try again`,
       )
@@ -136,24 +136,24 @@ export class AuthState {
     const user = this.#users.get(name)
     if (user?.roles.includes(root)) return
     if (user !== undefined && coversRange(this.#rightsOf(user)[access], range)) return
-    throw new Refusal('permission-denied', `user ${name} may not ${access} the requested keys`)
+    throw new StoreRefusal('permission-denied', `user ${name} may not ${access} the requested keys`)
   }
 
   #named(caller: Caller | undefined): Caller {
     if (caller === undefined || caller.user === '') {
-      throw new Refusal('user-empty', 'auth is enabled, but the request has no user')
+      throw new StoreRefusal('user-empty', 'auth is enabled, but the request has no user')
     }
     return caller
   }
 
-  #userOf(caller: Caller | undefined): User {
+  #userOf(caller: Caller | undefined): StoreUser {
     const { user: name } = this.#named(caller)
     const user = this.#users.get(name)
     if (user === undefined) throw noUser(name)
     return user
   }
 
-  #rightsOf(user: User): Rights {
+  #rightsOf(user: StoreUser): Rights {
     const known = this.#rights.get(user.name)
     if (known !== undefined) return known
     const granted = user.roles.flatMap((role) => this.#roles.get(role)?.permissions ?? [])
@@ -209,7 +209,7 @@ export class AuthState {
     this.#rights.clear()
   }
 
-  #change(user: User): void {
+  #change(user: StoreUser): void {
     this.#users.set(user.name, user)
     this.#changed()
   }
@@ -218,9 +218,9 @@ export class AuthState {
     if (this.#isEnabled) return
     const user = this.#users.get(root)
     if (user === undefined)
-      throw new Refusal('root-user-not-exist', 'cannot enable auth: the root user does not exist')
+      throw new StoreRefusal('root-user-not-exist', 'cannot enable auth: the root user does not exist')
     if (!user.roles.includes(root)) {
-      throw new Refusal(
+      throw new StoreRefusal(
         'root-role-not-exist',
         'cannot enable auth: the root user does not have the root role',
       )
@@ -235,20 +235,20 @@ export class AuthState {
   }
 
   #authenticate(action: Extract<AuthAction, { type: 'authenticate' }>): void {
-    if (!this.#isEnabled) throw new Refusal('auth-not-enabled', 'auth is disabled; no token is needed')
+    if (!this.#isEnabled) throw new StoreRefusal('auth-not-enabled', 'auth is disabled; no token is needed')
     const user = this.#users.get(action.user)
     if (user?.passwordHash === undefined) throw authFailed(action.user)
   }
 
-  #existing(name: string): User {
+  #existing(name: string): StoreUser {
     const user = this.#users.get(name)
     if (user === undefined) throw noUser(name)
     return user
   }
 
   #addUser({ user: name, passwordHash }: Extract<AuthAction, { type: 'user-add' }>): void {
-    if (name === '') throw new Refusal('user-empty', 'user name is empty')
-    if (this.#users.has(name)) throw new Refusal('user-already-exists', `user ${name} already exists`)
+    if (name === '') throw new StoreRefusal('user-empty', 'user name is empty')
+    if (this.#users.has(name)) throw new StoreRefusal('user-already-exists', `user ${name} already exists`)
     this.#change({ name, passwordHash, roles: [] })
   }
 
@@ -272,20 +272,20 @@ export class AuthState {
     }
     const user = this.#existing(name)
     if (!user.roles.includes(role)) {
-      throw new Refusal('role-not-granted', `user ${name} does not have the role ${role}`)
+      throw new StoreRefusal('role-not-granted', `user ${name} does not have the role ${role}`)
     }
     this.#change({ ...user, roles: user.roles.filter((each) => each !== role) })
   }
 
-  #existingRole(name: string): Role {
+  #existingRole(name: string): StoreRole {
     const role = this.#roles.get(name)
-    if (role === undefined) throw new Refusal('role-not-found', `role ${name} does not exist`)
+    if (role === undefined) throw new StoreRefusal('role-not-found', `role ${name} does not exist`)
     return role
   }
 
   #addRole(name: string): void {
-    if (name === '') throw new Refusal('role-empty', 'role name is empty')
-    if (this.#roles.has(name)) throw new Refusal('role-already-exists', `role ${name} already exists`)
+    if (name === '') throw new StoreRefusal('role-empty', 'role name is empty')
+    if (this.#roles.has(name)) throw new StoreRefusal('role-already-exists', `role ${name} already exists`)
     this.#roles.set(name, { name, permissions: [] })
     this.#changed()
   }
@@ -315,7 +315,7 @@ export class AuthState {
     const role = this.#existingRole(action.role)
     const permissions = role.permissions.filter((each) => !isSameRange(each, action))
     if (permissions.length === role.permissions.length) {
-      throw new Refusal('permission-not-granted', `role ${role.name} has no permission on that range`)
+      throw new StoreRefusal('permission-not-granted', `role ${role.name} has no permission on that range`)
     }
     this.#roles.set(role.name, { ...role, permissions })
     this.#changed()
@@ -344,17 +344,17 @@ function rangeOfPermission({ key, rangeEnd }: RangeOfKeys): KeyRange {
 /** Rejects an empty range (etcd `isValidPermissionRange`). */
 function checkPermissionRange({ key, rangeEnd }: RangeOfKeys): void {
   const isValid = key !== '' && (rangeEnd === '' || rangeEnd === '\0' || key < rangeEnd)
-  if (!isValid) throw new Refusal('invalid-auth-management', 'the permission range is empty')
+  if (!isValid) throw new StoreRefusal('invalid-auth-management', 'the permission range is empty')
 }
 
-function noUser(name: string): Refusal {
-  return new Refusal('user-not-found', `user ${name} does not exist`)
+function noUser(name: string): StoreRefusal {
+  return new StoreRefusal('user-not-found', `user ${name} does not exist`)
 }
 
-function authFailed(name: string): Refusal {
-  return new Refusal('auth-failed', `user ${name} could not be authenticated`)
+function authFailed(name: string): StoreRefusal {
+  return new StoreRefusal('auth-failed', `user ${name} could not be authenticated`)
 }
 
-function keepsRoot(what: string): Refusal {
-  return new Refusal('invalid-auth-management', `${what} while auth is enabled`)
+function keepsRoot(what: string): StoreRefusal {
+  return new StoreRefusal('invalid-auth-management', `${what} while auth is enabled`)
 }

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
-import type { Compare, Operation, TxnRequest } from '../client/store-client.ts'
-import { bytes } from '../cluster.fixture.ts'
+import type { Compare, TxnOperation, TxnRequest } from '../client/store-client.ts'
+import { utf8Bytes } from '../cluster.fixture.ts'
 import { type KeyRange, toKeyRange } from '../mvcc/key.ts'
 import { AuthFixture, permit } from './auth.fixture.ts'
 import type { Permission } from './actions.ts'
@@ -19,18 +19,18 @@ function make(...permissions: Permission[]): AuthFixture {
   return fixture
 }
 
-const put = (key: string, options: { prevKv?: boolean; lease?: string } = {}): Operation => ({
+const put = (key: string, options: { prevKv?: boolean; lease?: string } = {}): TxnOperation => ({
   type: 'put',
-  key: bytes(key),
-  value: bytes('v'),
+  key: utf8Bytes(key),
+  value: utf8Bytes('v'),
   ...options,
 })
-const range = (key: string, rangeEnd?: string): Operation => ({ type: 'range', ...keys(key, rangeEnd) })
+const range = (key: string, rangeEnd?: string): TxnOperation => ({ type: 'range', ...keys(key, rangeEnd) })
 const keys = (key: string, rangeEnd?: string) => ({
-  key: bytes(key),
-  ...(rangeEnd === undefined ? {} : { rangeEnd: bytes(rangeEnd) }),
+  key: utf8Bytes(key),
+  ...(rangeEnd === undefined ? {} : { rangeEnd: utf8Bytes(rangeEnd) }),
 })
-const all = (...success: Operation[]): TxnRequest => ({ compare: [], success, failure: [] })
+const all = (...success: TxnOperation[]): TxnRequest => ({ compare: [], success, failure: [] })
 const nested = (request: TxnRequest): TxnRequest => all({ type: 'txn', request })
 
 void t.test('security: every operation and compare in a nested transaction is authorized', (t) => {
@@ -51,8 +51,8 @@ void t.test('security: every operation and compare in a nested transaction is au
 
 void t.test('security: prev_kv requires read permission in puts and deletes, including nested ones', (t) => {
   const fixture = make(permit('write', 'a'), permit('readwrite', 'b'))
-  const remove = (key: string): Operation => ({ type: 'delete', ...keys(key), prevKv: true })
-  for (const wrap of [all, (...operations: Operation[]) => nested(all(...operations))]) {
+  const remove = (key: string): TxnOperation => ({ type: 'delete', ...keys(key), prevKv: true })
+  for (const wrap of [all, (...operations: TxnOperation[]) => nested(all(...operations))]) {
     t.match(fixture.txnAs('joe', wrap(put('a'))), allowed)
     t.match(fixture.txnAs('joe', wrap(put('a', { prevKv: true }))), denied)
     t.match(fixture.txnAs('joe', wrap(remove('a'))), denied)
@@ -108,7 +108,7 @@ void t.test('security: permissions are still checked while an alarm is active', 
   const fixture = make(permit('readwrite', 'a'))
   const alarm = { memberId: 'm1', alarm: 'nospace', isAutomatic: false } as const
   fixture.real.command({ kind: 'alarm', action: 'activate', ...alarm })
-  const remove = (key: string): Operation => ({ type: 'delete', ...keys(key) })
+  const remove = (key: string): TxnOperation => ({ type: 'delete', ...keys(key) })
   t.match(fixture.txnAs('joe', all(remove('b'))), denied)
   t.match(fixture.txnAs('joe', all(remove('a'))), allowed)
   t.match(fixture.as('joe', { kind: 'auth', action: { type: 'disable' } }), denied)
@@ -175,7 +175,7 @@ function needsOf(request: TxnRequest): Need[] {
 function isPermitted(permissions: readonly Permission[], need: Need): boolean {
   const granted = permissions
     .filter(({ type }) => type === need.access || type === 'readwrite')
-    .map(({ key, rangeEnd }) => toKeyRange(bytes(key), rangeEnd === '' ? undefined : bytes(rangeEnd)))
+    .map(({ key, rangeEnd }) => toKeyRange(utf8Bytes(key), rangeEnd === '' ? undefined : utf8Bytes(rangeEnd)))
   const bounds = granted.flatMap(({ start, end }) => (end === undefined ? [start] : [start, end]))
   const points = [need.range.start, ...bounds.filter((bound) => isWithin(bound, need.range))]
   return points.every((point) => granted.some((each) => isWithin(point, each)))
@@ -191,7 +191,7 @@ const anyPermission: fc.Arbitrary<Permission> = fc
     rangeEnd: anyEnd.map((end) => end ?? ''),
   })
   .filter(({ key, rangeEnd }) => rangeEnd === '' || rangeEnd === '\0' || key < rangeEnd)
-const anyLeaf: fc.Arbitrary<Operation> = fc.oneof(
+const anyLeaf: fc.Arbitrary<TxnOperation> = fc.oneof(
   fc.tuple(anyKey, fc.boolean()).map(([key, prevKv]) => put(key, { prevKv })),
   fc.tuple(anyKeys, fc.boolean()).map(([at, prevKv]) => ({ type: 'delete' as const, ...at, prevKv })),
   anyKeys.map((at) => ({ type: 'range' as const, ...at })),
@@ -202,7 +202,7 @@ const anyCompare: fc.Arbitrary<Compare> = anyKeys.map((at) => ({
   target: 'mod' as const,
   value: 0,
 }))
-const { anyTxn } = fc.letrec<{ anyTxn: TxnRequest; operation: Operation }>((tie) => ({
+const { anyTxn } = fc.letrec<{ anyTxn: TxnRequest; operation: TxnOperation }>((tie) => ({
   anyTxn: fc.record({
     compare: fc.array(anyCompare, { maxLength: 1 }),
     success: fc.array(tie('operation'), { maxLength: 2 }),

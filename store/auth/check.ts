@@ -9,7 +9,7 @@
  * prev_kv and leases in nested puts, open-ended watches, and anonymous maintenance, compaction and lease
  * calls.
  */
-import type { Compare, Operation, TxnRequest } from '../client/store-client.ts'
+import type { Compare, TxnOperation, TxnRequest } from '../client/store-client.ts'
 import type { PlainCommand } from '../machine/command.ts'
 import { type KeyRange, toKeyRange } from '../mvcc/key.ts'
 import type { Caller } from './actions.ts'
@@ -35,7 +35,7 @@ function checkCompare({ auth }: CheckedState, caller: Caller | undefined, compar
   auth.checkRange(caller, 'read', toKeyRange(compare.key, compare.rangeEnd))
 }
 
-function checkOperation(state: CheckedState, caller: Caller | undefined, operation: Operation): void {
+function checkOperation(state: CheckedState, caller: Caller | undefined, operation: TxnOperation): void {
   const { auth } = state
   if (operation.type === 'txn') {
     checkTxnAccess(state, caller, operation.request)

@@ -27,7 +27,7 @@ interface Verified {
 /** Size of the cache of verified tokens. An RSA verification takes about 20 µs. */
 const verifiedMax = 10_000
 
-export class Jwt {
+export class JwtTokens {
   readonly #crypto: Pick<Crypto, 'sign' | 'verify'>
   readonly #options: JwtOptions
   readonly #wallMs: () => number

@@ -16,7 +16,7 @@ export interface BackendWrite {
 }
 
 /** Returns a write's size in bytes, plus 256 for the fixed cost of a call and its objects. */
-export function weightOf({ key, value }: BackendWrite): number {
+export function writeCostBytes({ key, value }: BackendWrite): number {
   return 256 + key.length + (value?.length ?? 0)
 }
 
@@ -37,7 +37,7 @@ export interface BackendSnapshot {
 export interface BackendStatus {
   /** Approximate size on disk. */
   readonly sizeBytes: number
-  /** The total `weightOf` the writes still buffered in memory. */
+  /** The total `writeCostBytes` the writes still buffered in memory. */
   readonly pendingBytes: number
   /** While the disk is full, writes are buffered in memory and reads continue. Clears automatically. */
   readonly isFull: boolean

@@ -8,8 +8,8 @@ import type { Clock, Timer } from '../../lib/platform/clock.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { RecentMap } from '../../lib/platform/collections/recent-map.ts'
 import { stretched, stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
-import { type Message, parseError, wrapForwarded } from '../native-protocol.ts'
-import type { Endpoint } from './endpoint.ts'
+import { type NativeMessage, parseError, wrapForwarded } from '../native-protocol.ts'
+import type { MemberConnection } from './endpoint.ts'
 import { StoreError } from './store-client.ts'
 
 export interface CallRequest {
@@ -17,11 +17,11 @@ export interface CallRequest {
   readonly kind: 'read' | 'write'
   /** Describes the request. Called only to build an error message. */
   readonly attempted: () => string
-  readonly message: (id: number) => Message
+  readonly message: (id: number) => NativeMessage
   readonly timeoutMs: number
   readonly signal: AbortSignal | undefined
   /** Pins the request to this member. */
-  readonly only?: Endpoint
+  readonly only?: MemberConnection
 }
 
 /** A pending request. A class with fixed fields, because one is allocated per request on the hot path. */
@@ -29,22 +29,22 @@ class Call {
   readonly request: CallRequest
   readonly id: number
   readonly deadlineMs: number
-  readonly resolve: (message: Message) => void
+  readonly resolve: (message: NativeMessage) => void
   readonly reject: (error: Error) => void
   onAbort: (() => void) | undefined = undefined
   /** The endpoint it was sent to; undefined while it waits to be sent. */
-  at: Endpoint | undefined = undefined
+  at: MemberConnection | undefined = undefined
   /** The latest known term when it was sent. */
   term = 0
   /** The error from the last attempt. */
   lastError: StoreError | undefined = undefined
   /** The endpoint of the last attempt. A retry prefers a different one. */
-  avoid: Endpoint | undefined = undefined
+  avoid: MemberConnection | undefined = undefined
 
   constructor(
     request: CallRequest,
     options: { readonly id: number; readonly deadlineMs: number },
-    settle: { readonly resolve: (message: Message) => void; readonly reject: (error: Error) => void },
+    settle: { readonly resolve: (message: NativeMessage) => void; readonly reject: (error: Error) => void },
   ) {
     this.request = request
     this.id = options.id
@@ -54,13 +54,13 @@ class Call {
   }
 }
 
-export interface Routes {
+export interface CallRoutes {
   /** The leader's endpoint, if it is known and connected. */
-  readonly leader: () => Endpoint | undefined
+  readonly leader: () => MemberConnection | undefined
   /** An endpoint that can forward writes when this client cannot reach the leader. */
-  readonly forwarder: () => Endpoint | undefined
+  readonly forwarder: () => MemberConnection | undefined
   /** Any connected endpoint. Returns `avoid` only if there is no other. */
-  readonly any: (avoid: Endpoint | undefined) => Endpoint | undefined
+  readonly any: (avoid: MemberConnection | undefined) => MemberConnection | undefined
   readonly term: () => number
 }
 
@@ -72,9 +72,9 @@ const retryMs = 10
 /** How long to wait for the old leader's response after a leader change. */
 const graceMs = 50
 
-export class Calls {
+export class CallRouter {
   readonly #clock: Clock
-  readonly #routes: Routes
+  readonly #routes: CallRoutes
   readonly #calls = new RecentMap<Call>()
   readonly #waiting = new Set<Call>()
   #nextId = 1
@@ -83,7 +83,7 @@ export class Calls {
   #retry: Timer | undefined
   #isClosed = false
 
-  constructor(clock: Clock, routes: Routes) {
+  constructor(clock: Clock, routes: CallRoutes) {
     this.#clock = clock
     this.#routes = routes
   }
@@ -93,7 +93,7 @@ export class Calls {
   }
 
   /** Sends a request and resolves with the response. @throws StoreError, or the signal's reason */
-  call(request: CallRequest): Promise<Message> {
+  call(request: CallRequest): Promise<NativeMessage> {
     return new Promise((resolve, reject) => {
       if (this.#isClosed) return reject(new StoreError('closed', 'the store client is closed'))
       if (request.signal?.aborted) return reject(request.signal.reason)
@@ -128,14 +128,14 @@ export class Calls {
     this.#send(call, to, message(call.id))
   }
 
-  #send(call: Call, to: Endpoint, message: Message): void {
+  #send(call: Call, to: MemberConnection, message: NativeMessage): void {
     if (this.#waiting.size > 0) this.#waiting.delete(call)
     call.at = to
     call.term = this.#routes.term()
     to.send(message)
   }
 
-  #routeRead(call: Call, leader: Endpoint | undefined): Endpoint | undefined {
+  #routeRead(call: Call, leader: MemberConnection | undefined): MemberConnection | undefined {
     return leader && leader !== call.avoid ? leader : this.#routes.any(call.avoid)
   }
 
@@ -145,7 +145,7 @@ export class Calls {
   }
 
   /** Handles a response. Ignores unknown ids, such as those of watches and pings. */
-  handleResponse(from: Endpoint, message: Message): void {
+  handleResponse(from: MemberConnection, message: NativeMessage): void {
     const id = message[1]
     const call = typeof id === 'number' ? this.#calls.get(id) : undefined
     if (!call || call.at !== from) return
@@ -153,7 +153,7 @@ export class Calls {
     else if (this.#remove(call)) call.resolve(message)
   }
 
-  #refused(call: Call, message: Message): void {
+  #refused(call: Call, message: NativeMessage): void {
     const { code, text, revision } = parseError(message)
     const mayRetry =
       code === 'not-leader' ||
@@ -166,11 +166,11 @@ export class Calls {
       return
     }
     call.lastError = new StoreError('no-leader', `${call.request.attempted()}: ${text}`)
-    this.#again(call)
+    this.#retryLater(call)
   }
 
   /** Schedules a retry after a short delay, or when a leader is known. */
-  #again(call: Call): void {
+  #retryLater(call: Call): void {
     call.avoid = call.at
     call.at = undefined
     this.#wait(call)
@@ -181,7 +181,7 @@ export class Calls {
   }
 
   /** Retries or fails the requests that were in flight on a lost connection. */
-  endpointDown(endpoint: Endpoint, reason: string): void {
+  endpointDown(endpoint: MemberConnection, reason: string): void {
     this.#abandon((call) => call.at === endpoint, reason)
   }
 
@@ -205,7 +205,7 @@ export class Calls {
         this.#fail(call, new StoreError('timeout', `${attempted()}: ${reason}`))
       } else {
         call.lastError = new StoreError('no-leader', `${attempted()}: ${reason}`)
-        this.#again(call)
+        this.#retryLater(call)
       }
     }
   }

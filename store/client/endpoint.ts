@@ -24,33 +24,33 @@ import { RoundTrip } from '../../lib/platform/timeouts/round-trip.ts'
 import { toSlowdown } from '../../lib/platform/timeouts/slowdown.ts'
 import {
   responseFrameBytesMax,
-  decodeMessages,
-  encodeMessages,
+  decodeNativeMessages,
+  encodeNativeMessages,
   type LeaderHint,
   type ReceivedHello,
   type MemberEndpoint,
-  type Message,
+  type NativeMessage,
   parseHello,
   parseLeader,
   parseMemberEndpoints,
-  protocolVersion,
+  nativeProtocolVersion,
 } from '../native-protocol.ts'
 
 export interface EndpointEvents {
   /** Called when the connection is ready. */
-  readonly onUp: (endpoint: Endpoint) => void
+  readonly onUp: (endpoint: MemberConnection) => void
   /** Called when the connection is lost. Requests in flight will get no response. */
-  readonly onDown: (endpoint: Endpoint, reason: string) => void
+  readonly onDown: (endpoint: MemberConnection, reason: string) => void
   readonly onLeader: (
-    endpoint: Endpoint,
+    endpoint: MemberConnection,
     hint: LeaderHint,
     memberEndpoints: readonly MemberEndpoint[],
   ) => void
   /** Called when the member has answered a ping, which updates its `revision`. */
-  readonly onRevision: (endpoint: Endpoint) => void
+  readonly onRevision: (endpoint: MemberConnection) => void
   /** Says what currently depends on the connection, which determines how soon a failure must be detected. */
-  readonly use: (endpoint: Endpoint) => keyof typeof silencesMs
-  readonly onMessage: (endpoint: Endpoint, message: Message) => void
+  readonly use: (endpoint: MemberConnection) => keyof typeof silencesMs
+  readonly onMessage: (endpoint: MemberConnection, message: NativeMessage) => void
 }
 
 export interface EndpointOptions {
@@ -65,7 +65,7 @@ const pushed = new Set<unknown>(['events', 'leader', 'silent'])
 
 type EndpointPlatform = { readonly clock: Clock; readonly network: Network }
 
-export class Endpoint {
+export class MemberConnection {
   readonly name: string
   /** The revision that the member last reported. Releases before 0.5.0 report none. */
   revision: number | undefined
@@ -88,7 +88,7 @@ export class Endpoint {
   /** Limits the handshake, or delays the next dial. */
   #timer: Timer | undefined
   #isTurnOpen = false
-  #waiting: Message[] = []
+  #waiting: NativeMessage[] = []
 
   constructor(platform: EndpointPlatform, options: EndpointOptions, events: EndpointEvents) {
     this.name = formatAddress(options.address)
@@ -152,7 +152,7 @@ export class Endpoint {
   }
 
   /** Queues a message; it may be lost with the connection. */
-  send(message: Message): void {
+  send(message: NativeMessage): void {
     this.#waiting.push(message)
     if (this.#isTurnOpen) return
     this.#isTurnOpen = true
@@ -166,7 +166,7 @@ export class Endpoint {
     this.#waiting = []
     this.#isAwaited = true
     this.#detector.expect()
-    this.#connection?.send(encodeMessages(messages))
+    this.#connection?.send(encodeNativeMessages(messages))
   }
 
   #dial(): void {
@@ -200,7 +200,7 @@ export class Endpoint {
     connection.onClose = (reason) => {
       if (this.#connection === connection) this.#down(`connection closed: ${reason}`)
     }
-    connection.send(encodeMessages([['hello', protocolVersion]]))
+    connection.send(encodeNativeMessages([['hello', nativeProtocolVersion]]))
     this.#timer = this.#platform.clock.setTimer(timeoutMs, () =>
       this.#dialFailed(new DeadlineExceeded(`handshake with ${this.name}`, timeoutMs)),
     )
@@ -212,7 +212,7 @@ export class Endpoint {
   }
 
   /** Releases before 0.4.0 report no slowdown. */
-  #pingAnswered([, , slowdown, revision]: Message): void {
+  #pingAnswered([, , slowdown, revision]: NativeMessage): void {
     this.#roundTrip.record(this.#platform.clock.monotonicMs() - this.#lastPingMs)
     this.#memberSlowdown = typeof slowdown === 'number' && slowdown > 1 ? toSlowdown(slowdown) : 1
     this.revision = typeof revision === 'number' ? revision : undefined
@@ -222,7 +222,7 @@ export class Endpoint {
   #frame(connection: FrameConnection, frame: Uint8Array): void {
     if (this.#connection !== connection) return
     try {
-      const messages = decodeMessages(frame)
+      const messages = decodeNativeMessages(frame)
       // Pushed messages keep arriving if only the direction to the member is cut. So while a response is
       // awaited, they do not prove that the connection works.
       if (messages.some(([type]) => !pushed.has(type))) this.#isAwaited = false
@@ -235,7 +235,7 @@ export class Endpoint {
     }
   }
 
-  #message(message: Message): void {
+  #message(message: NativeMessage): void {
     switch (message[0]) {
       case 'hello':
         this.#hello = parseHello(message)

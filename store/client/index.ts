@@ -3,11 +3,11 @@ export { createEtcdClient, type EtcdClientOptions } from './etcd/etcd-client.ts'
 export { type KeyPrefixes, withKeyPrefix } from './key-prefix.ts'
 export { createStoreClient, type StoreClientOptions } from './native-client.ts'
 export {
-  type CallOptions,
+  type StoreCallOptions,
   type Compare,
   type KeyValue,
   type MemberStatus,
-  type Operation,
+  type TxnOperation,
   type OperationResult,
   prefixEnd,
   type RangeRequest,
@@ -20,6 +20,6 @@ export {
   type TxnResponse,
   type Watch,
   type WatchBatch,
-  type WatchEvent,
+  type KeyEvent,
   type WatchRequest,
 } from './store-client.ts'

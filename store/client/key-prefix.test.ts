@@ -1,6 +1,6 @@
 import t from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
-import { bytes, ClusterFixture, putOf, text } from '../cluster.fixture.ts'
+import { utf8Bytes, ClusterFixture, putTransaction, utf8Text } from '../cluster.fixture.ts'
 import { rangeConformance } from './conformance/range.conformance.ts'
 import type { StoreUnderTest } from './conformance/store-under-test.fixture.ts'
 import { txnConformance } from './conformance/txn.conformance.ts'
@@ -48,11 +48,11 @@ void t.test('keys under the prefix are remapped, and other keys are unchanged', 
   await cluster.start()
   const client = cluster.client()
   const prefixedClient = withKeyPrefix(client, { from: '/registry', to: '/k8s/one' })
-  await cluster.settle(prefixedClient.txn(putOf('/registry/pods/a', '1')))
-  await cluster.settle(prefixedClient.txn(putOf('compact_rev_key', '2')))
-  const all = await cluster.settle(client.range({ key: bytes('\0'), rangeEnd: Uint8Array.of(0) }))
+  await cluster.settle(prefixedClient.txn(putTransaction('/registry/pods/a', '1')))
+  await cluster.settle(prefixedClient.txn(putTransaction('compact_rev_key', '2')))
+  const all = await cluster.settle(client.range({ key: utf8Bytes('\0'), rangeEnd: Uint8Array.of(0) }))
   t.same(
-    all.kvs.map((kv) => text(kv.key)),
+    all.kvs.map((kv) => utf8Text(kv.key)),
     ['/k8s/one/pods/a', 'compact_rev_key'],
   )
   await cluster.settle(prefixedClient.close())

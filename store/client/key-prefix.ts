@@ -5,7 +5,7 @@
 import type {
   Compare,
   KeyValue,
-  Operation,
+  TxnOperation,
   OperationResult,
   RangeResponse,
   StoreClient,
@@ -73,7 +73,7 @@ function txnRequest(request: TxnRequest, map: KeyMap): TxnRequest {
   }
 }
 
-function operationOf(operation: Operation, map: KeyMap): Operation {
+function operationOf(operation: TxnOperation, map: KeyMap): TxnOperation {
   switch (operation.type) {
     case 'put':
       return { ...operation, key: map(operation.key) }

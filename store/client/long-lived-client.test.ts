@@ -1,7 +1,7 @@
 /** Tests that a long-lived client survives restores and partitions. */
 import t from 'tap'
 import { MemoryBackendHost } from '../backend/memory/memory-backend.ts'
-import { bytes, ClusterFixture, putOf } from '../cluster.fixture.ts'
+import { utf8Bytes, ClusterFixture, putTransaction } from '../cluster.fixture.ts'
 
 t.setTimeout(120_000)
 
@@ -10,7 +10,7 @@ void t.test('a client can write to a cluster restored at the same addresses', as
   const { world } = cluster
   await cluster.start()
   const client = cluster.client()
-  await cluster.settle(client.txn(putOf('a', '1')))
+  await cluster.settle(client.txn(putTransaction('a', '1')))
   // Force elections so that the old cluster has the higher term.
   for (let i = 0; i < 3; i += 1) {
     const leader = await cluster.waitForLeader()
@@ -30,8 +30,8 @@ void t.test('a client can write to a cluster restored at the same addresses', as
   await Promise.all(cluster.members.map((member) => cluster.restart(member)))
   const leader = await cluster.waitForLeader()
   t.ok((leader.member?.status().term ?? 0) < oldTerm)
-  await cluster.settle(client.txn(putOf('b', '1')))
-  t.equal((await cluster.settle(client.range({ key: bytes('a') }))).count, 0)
+  await cluster.settle(client.txn(putTransaction('b', '1')))
+  t.equal((await cluster.settle(client.range({ key: utf8Bytes('a') }))).count, 0)
 })
 
 void t.test('a client partitioned from only the leader writes through another member', async (t) => {
@@ -39,17 +39,17 @@ void t.test('a client partitioned from only the leader writes through another me
   const { links } = cluster.world.network
   await cluster.start()
   const client = cluster.client('far')
-  await cluster.settle(client.txn(putOf('a', '1')))
+  await cluster.settle(client.txn(putTransaction('a', '1')))
   const leader = await cluster.waitForLeader()
   links.cut('far', leader.name)
   links.cut(leader.name, 'far')
   // A write in flight when the link is cut has an unknown outcome.
-  await t.rejects(cluster.settle(client.txn(putOf('a', '2'))), { code: 'unknown-outcome' })
-  for (let i = 0; i < 3; i += 1) await cluster.settle(client.txn(putOf('a', '3')))
+  await t.rejects(cluster.settle(client.txn(putTransaction('a', '2'))), { code: 'unknown-outcome' })
+  for (let i = 0; i < 3; i += 1) await cluster.settle(client.txn(putTransaction('a', '3')))
   t.equal(cluster.leader(), leader)
   links.healAll()
   await cluster.world.run(3000)
-  await cluster.settle(client.txn(putOf('a', '4')))
+  await cluster.settle(client.txn(putTransaction('a', '4')))
   t.same(cluster.world.violations, [])
 })
 
@@ -63,7 +63,7 @@ void t.test('a past outage does not affect the routing of later writes', async (
   links.cut('far', leader.name)
   links.cut(leader.name, 'far')
   await cluster.world.run(2100)
-  const missing = client.txn(putOf('a', '1'))
+  const missing = client.txn(putTransaction('a', '1'))
   await cluster.world.run(200)
   links.healAll()
   await cluster.settle(missing)
@@ -75,6 +75,6 @@ void t.test('a past outage does not affect the routing of later writes', async (
   cluster.kill(leader)
   await cluster.world.run(5)
   // These writes wait for the next leader.
-  const writes = Array.from({ length: 5 }, (_, i) => client.txn(putOf(`k${i}`, '2')))
+  const writes = Array.from({ length: 5 }, (_, i) => client.txn(putTransaction(`k${i}`, '2')))
   await t.resolves(cluster.settle(Promise.all(writes)))
 })

@@ -12,16 +12,16 @@ import { type Address, formatAddress, type Network, type TlsIdentity } from '../
 import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import { TrafficGauge } from '../../lib/platform/timeouts/traffic-gauge.ts'
 import { toKeyText, fromKeyText } from '../mvcc/key.ts'
-import { recordKeyText, toKeyValue } from '../mvcc/record.ts'
-import { type LeaderHint, type MemberEndpoint, type Message, parseStatus } from '../native-protocol.ts'
+import { recordKeyText, decodeKeyValue } from '../mvcc/record.ts'
+import { type LeaderHint, type MemberEndpoint, type NativeMessage, parseStatus } from '../native-protocol.ts'
 import { parseBytes, parseCount, parseFlag, parseList, parseOptionalBytes, parseText } from '../parse.ts'
 import { encodeTxn, isSortedOrFiltered, rangeCells } from '../txn/txn-codec.ts'
 import { checkRequestSize, checkTxn, isReadOnly } from '../txn/validate.ts'
-import { Calls } from './calls.ts'
-import { Endpoint } from './endpoint.ts'
+import { CallRouter } from './calls.ts'
+import { MemberConnection } from './endpoint.ts'
 import { LaggingMembers } from './lagging-members.ts'
 import {
-  type CallOptions,
+  type StoreCallOptions,
   type KeyValue,
   type MemberStatus,
   type OperationResult,
@@ -34,7 +34,7 @@ import {
   type Watch,
   type WatchRequest,
 } from './store-client.ts'
-import { WatchStream } from './watch-stream.ts'
+import { ResumableWatch } from './watch-stream.ts'
 
 export interface StoreClientOptions {
   /** The members' client addresses. List all of them for the fastest failover. */
@@ -64,14 +64,14 @@ export function createStoreClient(platform: ClientPlatform, options: StoreClient
 class NativeClient implements StoreClient {
   readonly #clock: Clock
   /** The configured and discovered endpoints. */
-  #endpoints: readonly Endpoint[]
-  readonly #newEndpoint: (address: Address) => Endpoint
+  #endpoints: readonly MemberConnection[]
+  readonly #newEndpoint: (address: Address) => MemberConnection
   /** The member id of each discovered endpoint. */
-  readonly #discovered = new Map<Endpoint, string>()
-  readonly #calls: Calls
-  readonly #streams = new Set<WatchStream>()
+  readonly #discovered = new Map<MemberConnection, string>()
+  readonly #calls: CallRouter
+  readonly #streams = new Set<ResumableWatch>()
   /** Streams by the id under which they are attached now. */
-  readonly #attached = new Map<number, WatchStream>()
+  readonly #attached = new Map<number, ResumableWatch>()
   #leader: LeaderHint = noLeader
   #clusterId: string | undefined
   /** When a request first found the known leader disconnected. */
@@ -86,29 +86,33 @@ class NativeClient implements StoreClient {
 
   constructor(platform: ClientPlatform, options: StoreClientOptions) {
     this.#clock = platform.clock
-    this.#calls = new Calls(platform.clock, {
+    this.#calls = new CallRouter(platform.clock, {
       leader: () => this.#leaderEndpoint(),
       forwarder: () => this.#forwarder(),
       any: (avoid) => this.#anyEndpoint(avoid),
       term: () => this.#leader.term,
     })
     const events = {
-      onUp: (endpoint: Endpoint) => this.#up(endpoint),
-      onDown: (endpoint: Endpoint, reason: string) => this.#down(endpoint, reason),
-      onLeader: (endpoint: Endpoint, hint: LeaderHint, memberEndpoints: readonly MemberEndpoint[]) => {
+      onUp: (endpoint: MemberConnection) => this.#up(endpoint),
+      onDown: (endpoint: MemberConnection, reason: string) => this.#down(endpoint, reason),
+      onLeader: (
+        endpoint: MemberConnection,
+        hint: LeaderHint,
+        memberEndpoints: readonly MemberEndpoint[],
+      ) => {
         this.#updateLeader(endpoint, hint)
         this.#updateMembers(hint.term, memberEndpoints)
       },
-      onRevision: (endpoint: Endpoint) => this.#checkLag(endpoint),
-      use: (endpoint: Endpoint) => this.#use(endpoint),
-      onMessage: (endpoint: Endpoint, message: Message) => this.#message(endpoint, message),
+      onRevision: (endpoint: MemberConnection) => this.#checkLag(endpoint),
+      use: (endpoint: MemberConnection) => this.#use(endpoint),
+      onMessage: (endpoint: MemberConnection, message: NativeMessage) => this.#message(endpoint, message),
     }
-    this.#newEndpoint = (address) => new Endpoint(platform, { address, tls: options.tls }, events)
+    this.#newEndpoint = (address) => new MemberConnection(platform, { address, tls: options.tls }, events)
     this.#endpoints = options.endpoints.map(this.#newEndpoint)
     for (const endpoint of this.#endpoints) endpoint.start()
   }
 
-  #use(endpoint: Endpoint): keyof typeof silencesMs {
+  #use(endpoint: MemberConnection): keyof typeof silencesMs {
     if (this.#calls.size > 0 || this.#traffic.isBusy(this.#clock.monotonicMs())) return 'requests'
     if (this.#streams.size === 0) return 'nothing'
     const leader = this.#leaderEndpoint()
@@ -124,7 +128,7 @@ class NativeClient implements StoreClient {
     for (const endpoint of this.#endpoints) endpoint.expect()
   }
 
-  #moveWatches(isMisplaced: (at: Endpoint) => boolean): void {
+  #moveWatches(isMisplaced: (at: MemberConnection) => boolean): void {
     for (const stream of this.#streams) {
       if (!stream.at || !isMisplaced(stream.at)) continue
       stream.at.send(['unwatch', stream.id])
@@ -137,12 +141,12 @@ class NativeClient implements StoreClient {
     if (leader) this.#moveWatches((at) => at !== leader)
   }
 
-  #watchEndpoint(avoid: Endpoint | undefined): Endpoint | undefined {
+  #watchEndpoint(avoid: MemberConnection | undefined): MemberConnection | undefined {
     const leader = this.#leaderEndpoint()
     return leader && leader !== avoid && !this.#lagging.has(leader) ? leader : this.#anyEndpoint(avoid)
   }
 
-  #checkLag(endpoint: Endpoint): void {
+  #checkLag(endpoint: MemberConnection): void {
     this.#lagging.update(endpoint, this.#endpoints, this.#clock.monotonicMs())
     if (this.#lagging.has(endpoint)) this.#moveWatches((at) => at === endpoint)
   }
@@ -163,12 +167,12 @@ class NativeClient implements StoreClient {
     return this.#leaderEndpoint()?.slowdown ?? this.#clock.slowdown()
   }
 
-  #leaderEndpoint(): Endpoint | undefined {
+  #leaderEndpoint(): MemberConnection | undefined {
     const { leaderId } = this.#leader
     return leaderId === undefined ? undefined : this.#endpoints.find(({ memberId }) => memberId === leaderId)
   }
 
-  #forwarder(): Endpoint | undefined {
+  #forwarder(): MemberConnection | undefined {
     if (this.#leader.leaderId === undefined || this.#leaderEndpoint()) return undefined
     const nowMs = this.#clock.monotonicMs()
     this.#missedSinceMs ??= nowMs
@@ -176,7 +180,7 @@ class NativeClient implements StoreClient {
     return this.#endpoints.find((endpoint) => endpoint.canForward && !this.#lagging.has(endpoint))
   }
 
-  #anyEndpoint(avoid: Endpoint | undefined): Endpoint | undefined {
+  #anyEndpoint(avoid: MemberConnection | undefined): MemberConnection | undefined {
     const up = this.#endpoints.filter((endpoint) => endpoint.isUp)
     const others = up.filter((endpoint) => endpoint !== avoid && !this.#lagging.has(endpoint))
     const choice = others.length > 0 ? others : up
@@ -184,7 +188,7 @@ class NativeClient implements StoreClient {
     return choice[this.#turn % Math.max(1, choice.length)]
   }
 
-  #up(up: Endpoint): void {
+  #up(up: MemberConnection): void {
     const { clusterId } = up
     // A cluster restored from a snapshot has taken over these addresses, and its terms start over.
     if (clusterId !== this.#clusterId) {
@@ -199,14 +203,14 @@ class NativeClient implements StoreClient {
     this.#attachAll()
   }
 
-  #down(endpoint: Endpoint, reason: string): void {
+  #down(endpoint: MemberConnection, reason: string): void {
     this.#calls.endpointDown(endpoint, `${endpoint.name}: ${reason}`)
     for (const stream of [...this.#streams]) if (stream.at === endpoint) stream.detach()
     this.#expectAll()
   }
 
   /** Members learn of a new leader at different times, so trust the hint with the highest term. */
-  #updateLeader(from: Endpoint, hint: LeaderHint): void {
+  #updateLeader(from: MemberConnection, hint: LeaderHint): void {
     if (hint.term < this.#leader.term) return
     if (hint.leaderId === undefined) {
       // One member may have lost contact with a healthy leader. Trust a "no leader" hint only if it comes
@@ -244,14 +248,14 @@ class NativeClient implements StoreClient {
     }
   }
 
-  #drop(endpoint: Endpoint): void {
+  #drop(endpoint: MemberConnection): void {
     this.#discovered.delete(endpoint)
     this.#endpoints = this.#endpoints.filter((other) => other !== endpoint)
     endpoint.close()
     this.#down(endpoint, 'no longer a member')
   }
 
-  #message(endpoint: Endpoint, message: Message): void {
+  #message(endpoint: MemberConnection, message: NativeMessage): void {
     if (message[0] === 'silent') {
       for (const listener of this.#silenceListeners) listener(parseText(message[1], 'member id'))
       return
@@ -267,7 +271,7 @@ class NativeClient implements StoreClient {
     else if (stream.at === endpoint && stream.id === id) stream.take(message)
   }
 
-  #newStreamId(stream: WatchStream): number {
+  #newStreamId(stream: ResumableWatch): number {
     this.#attached.delete(stream.id)
     const id = this.#calls.newId()
     this.#attached.set(id, stream)
@@ -278,11 +282,11 @@ class NativeClient implements StoreClient {
     for (const stream of [...this.#streams]) stream.attach()
   }
 
-  async range(request: RangeRequest, options?: CallOptions): Promise<RangeResponse> {
+  async range(request: RangeRequest, options?: StoreCallOptions): Promise<RangeResponse> {
     if (request.key.length === 0) throw new StoreError('key-not-provided', 'range: key is not provided')
     const first = await this.#page(request, options)
     const wanted = request.limit ?? 0
-    const kvs: KeyValue[] = first.records.map(toKeyValue)
+    const kvs: KeyValue[] = first.records.map(decodeKeyValue)
     let page = first
     if (isSortedOrFiltered(request)) return { ...first, kvs }
     // Members limit the size of a response, so fetch the remaining pages at the same revision.
@@ -297,7 +301,7 @@ class NativeClient implements StoreClient {
         skipsCount: true,
       }
       page = await this.#page(rest, options)
-      for (const record of page.records) kvs.push(toKeyValue(record))
+      for (const record of page.records) kvs.push(decodeKeyValue(record))
     }
     return {
       revision: first.revision,
@@ -307,7 +311,10 @@ class NativeClient implements StoreClient {
     }
   }
 
-  async #page(request: RangeRequest & { readonly skipsCount?: boolean }, options: CallOptions | undefined) {
+  async #page(
+    request: RangeRequest & { readonly skipsCount?: boolean },
+    options: StoreCallOptions | undefined,
+  ) {
     const cells = rangeCells(request)
     const requestType = isSortedOrFiltered(request) ? 'arranged-range' : 'range'
     const response = await this.#call(
@@ -324,7 +331,7 @@ class NativeClient implements StoreClient {
     }
   }
 
-  async txn(request: TxnRequest, options?: CallOptions): Promise<TxnResponse> {
+  async txn(request: TxnRequest, options?: StoreCallOptions): Promise<TxnResponse> {
     checkTxn(request)
     const bytes = encodeTxn(request)
     checkRequestSize(bytes.length)
@@ -341,15 +348,15 @@ class NativeClient implements StoreClient {
   #call(
     kind: 'read' | 'write',
     attempted: () => string,
-    options: CallOptions | undefined,
-    message: (id: number) => Message,
-  ): Promise<Message> {
+    options: StoreCallOptions | undefined,
+    message: (id: number) => NativeMessage,
+  ): Promise<NativeMessage> {
     const timeoutMs = options?.timeoutMs ?? stretchMs(deadlinesMs.call, this.slowdown())
     return this.#calls.call({ kind, attempted, timeoutMs, signal: options?.signal, message })
   }
 
   watch(request: WatchRequest): Watch {
-    const stream = new WatchStream(request, {
+    const stream = new ResumableWatch(request, {
       newId: (attached) => this.#newStreamId(attached),
       route: (avoid) => this.#watchEndpoint(avoid),
       attachLater: () => this.#attachLater(),
@@ -378,7 +385,7 @@ class NativeClient implements StoreClient {
     })
   }
 
-  async leaseGrant(ttlSeconds: number, options?: CallOptions): Promise<string> {
+  async leaseGrant(ttlSeconds: number, options?: StoreCallOptions): Promise<string> {
     const ttlMs = Math.ceil(ttlSeconds * 1000)
     const response = await this.#call(
       'write',
@@ -389,7 +396,7 @@ class NativeClient implements StoreClient {
     return parseText(response[2], 'lease id')
   }
 
-  async leaseRevoke(lease: string, options?: CallOptions): Promise<void> {
+  async leaseRevoke(lease: string, options?: StoreCallOptions): Promise<void> {
     await this.#call(
       'write',
       () => `revoke of lease ${lease}`,
@@ -398,7 +405,7 @@ class NativeClient implements StoreClient {
     )
   }
 
-  async compact(revision: number, options?: CallOptions): Promise<void> {
+  async compact(revision: number, options?: StoreCallOptions): Promise<void> {
     await this.#call(
       'write',
       () => `compaction of revision ${revision}`,
@@ -408,7 +415,7 @@ class NativeClient implements StoreClient {
   }
 
   status(
-    options?: CallOptions,
+    options?: StoreCallOptions,
   ): Promise<
     readonly { readonly endpoint: string; readonly status?: MemberStatus; readonly error?: string }[]
   > {
@@ -416,7 +423,7 @@ class NativeClient implements StoreClient {
     return Promise.all(announced.map((endpoint) => this.#statusOf(endpoint, options)))
   }
 
-  async #statusOf(endpoint: Endpoint, options: CallOptions | undefined) {
+  async #statusOf(endpoint: MemberConnection, options: StoreCallOptions | undefined) {
     if (!endpoint.isUp) return { endpoint: endpoint.name, error: endpoint.lastError }
     try {
       const response = await this.#calls.call({
@@ -456,7 +463,7 @@ function describeTxn({ success, compare }: TxnRequest): string {
 }
 
 function parseKeyValues(value: unknown): readonly KeyValue[] {
-  return parseList(value, 'records').map((record) => toKeyValue(parseBytes(record, 'record')))
+  return parseList(value, 'records').map((record) => decodeKeyValue(parseBytes(record, 'record')))
 }
 
 function parseResult(value: unknown): OperationResult {
@@ -464,7 +471,7 @@ function parseResult(value: unknown): OperationResult {
   switch (cells[0]) {
     case 0: {
       const previous = parseOptionalBytes(cells[1], 'previous record')
-      return { type: 'put', prevKv: previous && toKeyValue(previous) }
+      return { type: 'put', prevKv: previous && decodeKeyValue(previous) }
     }
     case 1:
       return { type: 'delete', deleted: parseCount(cells[1], 'deleted'), prevKvs: parseKeyValues(cells[2]) }

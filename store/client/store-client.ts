@@ -67,7 +67,7 @@ export type Compare = {
   | { readonly target: 'lease'; readonly value: string }
 )
 
-export type Operation =
+export type TxnOperation =
   | {
       readonly type: 'put'
       readonly key: Uint8Array
@@ -91,8 +91,8 @@ export type Operation =
 
 export interface TxnRequest {
   readonly compare: readonly Compare[]
-  readonly success: readonly Operation[]
-  readonly failure: readonly Operation[]
+  readonly success: readonly TxnOperation[]
+  readonly failure: readonly TxnOperation[]
 }
 
 export type OperationResult =
@@ -120,7 +120,7 @@ export interface WatchRequest {
   readonly noDelete?: boolean
 }
 
-export interface WatchEvent {
+export interface KeyEvent {
   readonly type: 'put' | 'delete'
   /** For a delete: key and modRevision only. */
   readonly kv: KeyValue
@@ -131,7 +131,7 @@ export interface WatchBatch {
   /** Every event up to and including this revision has been delivered with or before this batch. */
   readonly revision: number
   /** In revision order; all events of one revision are in one batch; empty for progress. */
-  readonly events: readonly WatchEvent[]
+  readonly events: readonly KeyEvent[]
 }
 
 export interface Watch {
@@ -256,19 +256,19 @@ export interface MemberStatus {
   readonly changes: readonly string[]
 }
 
-export interface CallOptions {
+export interface StoreCallOptions {
   readonly signal?: AbortSignal | undefined
   /** Default 5,000. Covers retries after a `no-leader`. */
   readonly timeoutMs?: number
 }
 
 export interface StoreClient {
-  range(request: RangeRequest, options?: CallOptions): Promise<RangeResponse>
+  range(request: RangeRequest, options?: StoreCallOptions): Promise<RangeResponse>
   /**
    * Applies a transaction atomically at one revision. A read-only transaction takes the read path. A write is
    * retried only if it certainly had no effect; otherwise it fails with `unknown-outcome`.
    */
-  txn(request: TxnRequest, options?: CallOptions): Promise<TxnResponse>
+  txn(request: TxnRequest, options?: StoreCallOptions): Promise<TxnResponse>
   watch(request: WatchRequest): Watch
   /**
    * How much longer than usual the store takes, if the client knows; see `lib/platform/timeouts/slowdown.ts`.
@@ -289,13 +289,13 @@ export interface StoreClient {
   /**
    * Returns the lease id as 16 hex digits. Attached keys are deleted after `ttlSeconds` unless it is renewed.
    */
-  leaseGrant(ttlSeconds: number, options?: CallOptions): Promise<string>
-  leaseRevoke(lease: string, options?: CallOptions): Promise<void>
+  leaseGrant(ttlSeconds: number, options?: StoreCallOptions): Promise<string>
+  leaseRevoke(lease: string, options?: StoreCallOptions): Promise<void>
   /** Discards history before `revision`. Later reads of that history fail with `compacted`. */
-  compact(revision: number, options?: CallOptions): Promise<void>
+  compact(revision: number, options?: StoreCallOptions): Promise<void>
   /** Returns one entry per configured endpoint, with `error` set if it did not respond. */
   status(
-    options?: CallOptions,
+    options?: StoreCallOptions,
   ): Promise<
     readonly { readonly endpoint: string; readonly status?: MemberStatus; readonly error?: string }[]
   >

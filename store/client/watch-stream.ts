@@ -5,37 +5,31 @@
  *   detached ──attach──▶ requested ──watched──▶ attached ──member lost──▶ detached
  */
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import { type Message, parseError } from '../native-protocol.ts'
+import { type NativeMessage, parseError } from '../native-protocol.ts'
 import { parseBytes, parseCount, parseList, parseOptionalBytes } from '../parse.ts'
-import { toKeyValue } from '../mvcc/record.ts'
+import { decodeKeyValue } from '../mvcc/record.ts'
 import { isTombstone } from '../mvcc/record.ts'
-import type { Endpoint } from './endpoint.ts'
-import {
-  StoreError,
-  type Watch,
-  type WatchBatch,
-  type WatchEvent,
-  type WatchRequest,
-} from './store-client.ts'
+import type { MemberConnection } from './endpoint.ts'
+import { StoreError, type Watch, type WatchBatch, type KeyEvent, type WatchRequest } from './store-client.ts'
 import { WatchQueue } from './watch-queue.ts'
 
 export interface WatchHost {
   /** Assigns the stream a new wire id. Messages with its old ids are ignored. */
-  readonly newId: (stream: WatchStream) => number
+  readonly newId: (stream: ResumableWatch) => number
   /** Picks a member to serve the watch, other than `avoid` if possible. */
-  readonly route: (avoid: Endpoint | undefined) => Endpoint | undefined
+  readonly route: (avoid: MemberConnection | undefined) => MemberConnection | undefined
   /** Schedules an attempt to reattach. */
-  readonly attachLater: (stream: WatchStream) => void
-  readonly onEnd: (stream: WatchStream) => void
+  readonly attachLater: (stream: ResumableWatch) => void
+  readonly onEnd: (stream: ResumableWatch) => void
 }
 
-export class WatchStream implements Watch {
+export class ResumableWatch implements Watch {
   readonly #request: WatchRequest
   readonly #host: WatchHost
   #next: number | undefined
   #id = 0
-  #at: Endpoint | undefined
-  #avoid: Endpoint | undefined
+  #at: MemberConnection | undefined
+  #avoid: MemberConnection | undefined
   readonly #queue: WatchQueue
   #wantsProgress = false
 
@@ -53,7 +47,7 @@ export class WatchStream implements Watch {
     return this.#id
   }
 
-  get at(): Endpoint | undefined {
+  get at(): MemberConnection | undefined {
     return this.#at
   }
 
@@ -79,7 +73,7 @@ export class WatchStream implements Watch {
   }
 
   /** Handles a message for this watch from the attached member. */
-  take(message: Message): void {
+  take(message: NativeMessage): void {
     switch (message[0]) {
       case 'watched':
         this.#next ??= parseCount(message[2], 'watch start')
@@ -96,16 +90,16 @@ export class WatchStream implements Watch {
   #events(revision: number, cells: readonly unknown[]): void {
     const next = this.#next ?? 0
     let sizeBytes = 0
-    const events = cells.map((cell): WatchEvent => {
+    const events = cells.map((cell): KeyEvent => {
       const [first, second] = parseList(cell, 'event')
       const record = parseBytes(first, 'record')
       const previous = parseOptionalBytes(second, 'previous record')
       sizeBytes += record.length + (previous?.length ?? 0)
       const event = {
         type: isTombstone(record) ? ('delete' as const) : ('put' as const),
-        kv: toKeyValue(record),
+        kv: decodeKeyValue(record),
       }
-      return previous ? { ...event, prevKv: toKeyValue(previous) } : event
+      return previous ? { ...event, prevKv: decodeKeyValue(previous) } : event
     })
     const fresh = events.filter((event) => event.kv.modRevision >= next)
     if (fresh.length === 0) this.#wantsProgress = false
@@ -116,7 +110,7 @@ export class WatchStream implements Watch {
     this.#at = undefined
   }
 
-  #refused(message: Message): void {
+  #refused(message: NativeMessage): void {
     const { code, text, revision } = parseError(message)
     if (isMemberSpecific(code)) {
       this.detach()

@@ -1,16 +1,24 @@
 import t from 'tap'
-import { bytes } from '../cluster.fixture.ts'
+import { utf8Bytes } from '../cluster.fixture.ts'
 import type { Command } from '../machine/command.ts'
-import { apply, Fixture, entryOf, filled, dumpState, putOf, txnOf } from '../machine/state-machine.fixture.ts'
+import {
+  apply,
+  MachineFixture,
+  entryOf,
+  filled,
+  dumpState,
+  putOperation,
+  txnOf,
+} from '../machine/state-machine.fixture.ts'
 import { backendKeyOf } from '../mvcc/record.ts'
 
-const remove = (key: string) => txnOf([{ type: 'delete', key: bytes(key) }])
-const put = (key: string) => txnOf([putOf(key, 'v')])
+const remove = (key: string) => txnOf([{ type: 'delete', key: utf8Bytes(key) }])
+const put = (key: string) => txnOf([putOperation(key, 'v')])
 const compact = (revision: number): Command => ({ kind: 'compact', revision })
 
 /** A member that has applied these entries one by one, so that each has blocks of its own. */
 async function after(entries: readonly (readonly Command[])[]) {
-  const fixture = new Fixture(1n)
+  const fixture = new MachineFixture(1n)
   const machine = await fixture.open()
   const wal = entries.map((commands, i) => entryOf(i + 1, commands))
   for (const entry of wal) apply(machine, [entry])
@@ -18,7 +26,7 @@ async function after(entries: readonly (readonly Command[])[]) {
   return { fixture, machine, wal, isStored }
 }
 
-const finish = (fixture: Fixture) => fixture.world.runUntil(() => fixture.collect() === 'idle', 20_000)
+const finish = (fixture: MachineFixture) => fixture.world.runUntil(() => fixture.collect() === 'idle', 20_000)
 
 void t.test(
   'a tombstone is removed only after a checkpoint covers the removal of the puts it hides',

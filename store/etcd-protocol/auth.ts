@@ -13,7 +13,7 @@ import { message, nested } from '../../lib/platform/encoding/protobuf/message.ts
 
 const UserAddOptions = message({ noPassword: flag(1) })
 
-export const Permission = message({
+export const EtcdPermission = message({
   permType: choice(1, enumKind(['READ', 'WRITE', 'READWRITE']), 'permType'),
   key: bytes(2),
   rangeEnd: bytes(3),
@@ -44,10 +44,10 @@ export const UserGrantRoleRequest = message({ user: text(1), role: text(2) })
 export const UserRevokeRoleRequest = message({ name: text(1), role: text(2) })
 /** Used by RoleGet and RoleDelete. */
 export const RoleRequest = message({ role: text(1) })
-export const RoleGrantPermissionRequest = message({ name: text(1), perm: nested(2, () => Permission) })
+export const RoleGrantPermissionRequest = message({ name: text(1), perm: nested(2, () => EtcdPermission) })
 export const RoleRevokePermissionRequest = message({ role: text(1), key: bytes(2), rangeEnd: bytes(3) })
 
 /** Used by UserGet and RoleList. */
 export const RolesResponse = message({ header, roles: repeated(text(2)) })
 export const UserListResponse = message({ header, users: repeated(text(2)) })
-export const RoleGetResponse = message({ header, perm: repeated(nested(2, () => Permission)) })
+export const RoleGetResponse = message({ header, perm: repeated(nested(2, () => EtcdPermission)) })

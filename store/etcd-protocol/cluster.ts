@@ -3,7 +3,7 @@ import { header } from './header.ts'
 import { flag, repeated, text, unsignedId } from '../../lib/platform/encoding/protobuf/field.ts'
 import { message, nested } from '../../lib/platform/encoding/protobuf/message.ts'
 
-export const Member = message({
+export const EtcdMember = message({
   id: unsignedId(1, 'ID'),
   name: text(2),
   peerUrls: repeated(text(3, 'peerURLs')),
@@ -25,8 +25,8 @@ export const MemberIdRequest = message({ id: unsignedId(1, 'ID') })
 
 export const MemberAddResponse = message({
   header,
-  member: nested(2, () => Member),
-  members: repeated(nested(3, () => Member)),
+  member: nested(2, () => EtcdMember),
+  members: repeated(nested(3, () => EtcdMember)),
 })
 /** Used by MemberList, MemberRemove, MemberUpdate and MemberPromote. */
-export const MembersResponse = message({ header, members: repeated(nested(2, () => Member)) })
+export const MembersResponse = message({ header, members: repeated(nested(2, () => EtcdMember)) })

@@ -3,7 +3,7 @@
  * `v3election/v3electionpb`.
  */
 import { header } from './header.ts'
-import { KeyValue } from './kv.ts'
+import { EtcdKeyValue } from './kv.ts'
 import { bytes, int, signedId } from '../../lib/platform/encoding/protobuf/field.ts'
 import { message, nested } from '../../lib/platform/encoding/protobuf/message.ts'
 
@@ -16,5 +16,5 @@ export const CampaignRequest = message({ name: bytes(1), lease: signedId(2), val
 export const CampaignResponse = message({ header, leader: nested(2, () => LeaderKey) })
 export const ProclaimRequest = message({ leader: nested(1, () => LeaderKey), value: bytes(2) })
 export const LeaderRequest = message({ name: bytes(1) })
-export const LeaderResponse = message({ header, kv: nested(2, () => KeyValue) })
+export const LeaderResponse = message({ header, kv: nested(2, () => EtcdKeyValue) })
 export const ResignRequest = message({ leader: nested(1, () => LeaderKey) })

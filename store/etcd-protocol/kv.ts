@@ -10,14 +10,14 @@ import {
   signedId,
 } from '../../lib/platform/encoding/protobuf/field.ts'
 import {
-  type Message,
+  type ProtobufMessage,
   message,
   nested,
   type Read,
   type Written,
 } from '../../lib/platform/encoding/protobuf/message.ts'
 
-export const KeyValue = message({
+export const EtcdKeyValue = message({
   key: bytes(1),
   createRevision: int(2),
   modRevision: int(3),
@@ -26,13 +26,13 @@ export const KeyValue = message({
   lease: signedId(6),
 })
 
-export const Event = message({
+export const EtcdEvent = message({
   type: choice(1, enumKind(['PUT', 'DELETE'])),
-  kv: nested(2, () => KeyValue),
-  prevKv: nested(3, () => KeyValue),
+  kv: nested(2, () => EtcdKeyValue),
+  prevKv: nested(3, () => EtcdKeyValue),
 })
 
-export const RangeRequest = message({
+export const EtcdRangeRequest = message({
   key: bytes(1),
   rangeEnd: bytes(2),
   limit: int(3),
@@ -48,14 +48,14 @@ export const RangeRequest = message({
   maxCreateRevision: int(13),
 })
 
-export const RangeResponse = message({
+export const EtcdRangeResponse = message({
   header,
-  kvs: repeated(nested(2, () => KeyValue)),
+  kvs: repeated(nested(2, () => EtcdKeyValue)),
   more: flag(3),
   count: int(4),
 })
 
-export const RangeStreamResponse = message({ rangeResponse: nested(1, () => RangeResponse) })
+export const RangeStreamResponse = message({ rangeResponse: nested(1, () => EtcdRangeResponse) })
 
 export const PutRequest = message({
   key: bytes(1),
@@ -66,17 +66,17 @@ export const PutRequest = message({
   ignoreLease: flag(6),
 })
 
-export const PutResponse = message({ header, prevKv: nested(2, () => KeyValue) })
+export const PutResponse = message({ header, prevKv: nested(2, () => EtcdKeyValue) })
 
 export const DeleteRangeRequest = message({ key: bytes(1), rangeEnd: bytes(2), prevKv: flag(3) })
 
 export const DeleteRangeResponse = message({
   header,
   deleted: int(2),
-  prevKvs: repeated(nested(3, () => KeyValue)),
+  prevKvs: repeated(nested(3, () => EtcdKeyValue)),
 })
 
-export const Compare = message({
+export const EtcdCompare = message({
   result: choice(1, enumKind(['EQUAL', 'GREATER', 'LESS', 'NOT_EQUAL'])),
   target: choice(2, enumKind(['VERSION', 'CREATE', 'MOD', 'VALUE', 'LEASE'])),
   key: bytes(3),
@@ -90,47 +90,47 @@ export const Compare = message({
 
 /** A oneof. Declared explicitly because the type is recursive. */
 export interface ReadRequestOp {
-  readonly requestRange: Read<typeof RangeRequest> | undefined
+  readonly requestRange: Read<typeof EtcdRangeRequest> | undefined
   readonly requestPut: Read<typeof PutRequest> | undefined
   readonly requestDeleteRange: Read<typeof DeleteRangeRequest> | undefined
   readonly requestTxn: ReadTxnRequest | undefined
 }
 
 export interface ReadTxnRequest {
-  readonly compare: readonly Read<typeof Compare>[]
+  readonly compare: readonly Read<typeof EtcdCompare>[]
   readonly success: readonly ReadRequestOp[]
   readonly failure: readonly ReadRequestOp[]
 }
 
 export interface WrittenRequestOp {
-  readonly requestRange?: Written<typeof RangeRequest> | undefined
+  readonly requestRange?: Written<typeof EtcdRangeRequest> | undefined
   readonly requestPut?: Written<typeof PutRequest> | undefined
   readonly requestDeleteRange?: Written<typeof DeleteRangeRequest> | undefined
   readonly requestTxn?: WrittenTxnRequest | undefined
 }
 
 export interface WrittenTxnRequest {
-  readonly compare?: readonly Written<typeof Compare>[] | undefined
+  readonly compare?: readonly Written<typeof EtcdCompare>[] | undefined
   readonly success?: readonly WrittenRequestOp[] | undefined
   readonly failure?: readonly WrittenRequestOp[] | undefined
 }
 
-const RequestOp: Message<ReadRequestOp, WrittenRequestOp> = message({
-  requestRange: nested(1, () => RangeRequest),
+const RequestOp: ProtobufMessage<ReadRequestOp, WrittenRequestOp> = message({
+  requestRange: nested(1, () => EtcdRangeRequest),
   requestPut: nested(2, () => PutRequest),
   requestDeleteRange: nested(3, () => DeleteRangeRequest),
-  requestTxn: nested(4, () => TxnRequest),
+  requestTxn: nested(4, () => EtcdTxnRequest),
 })
 
-export const TxnRequest: Message<ReadTxnRequest, WrittenTxnRequest> = message({
-  compare: repeated(nested(1, () => Compare)),
+export const EtcdTxnRequest: ProtobufMessage<ReadTxnRequest, WrittenTxnRequest> = message({
+  compare: repeated(nested(1, () => EtcdCompare)),
   success: repeated(nested(2, () => RequestOp)),
   failure: repeated(nested(3, () => RequestOp)),
 })
 
 /** One of its fields is set. */
 export interface ReadResponseOp {
-  readonly responseRange: Read<typeof RangeResponse> | undefined
+  readonly responseRange: Read<typeof EtcdRangeResponse> | undefined
   readonly responsePut: Read<typeof PutResponse> | undefined
   readonly responseDeleteRange: Read<typeof DeleteRangeResponse> | undefined
   readonly responseTxn: ReadTxnResponse | undefined
@@ -143,7 +143,7 @@ export interface ReadTxnResponse {
 }
 
 export interface WrittenResponseOp {
-  readonly responseRange?: Written<typeof RangeResponse> | undefined
+  readonly responseRange?: Written<typeof EtcdRangeResponse> | undefined
   readonly responsePut?: Written<typeof PutResponse> | undefined
   readonly responseDeleteRange?: Written<typeof DeleteRangeResponse> | undefined
   readonly responseTxn?: WrittenTxnResponse | undefined
@@ -155,14 +155,14 @@ export interface WrittenTxnResponse {
   readonly responses?: readonly WrittenResponseOp[] | undefined
 }
 
-const ResponseOp: Message<ReadResponseOp, WrittenResponseOp> = message({
-  responseRange: nested(1, () => RangeResponse),
+const ResponseOp: ProtobufMessage<ReadResponseOp, WrittenResponseOp> = message({
+  responseRange: nested(1, () => EtcdRangeResponse),
   responsePut: nested(2, () => PutResponse),
   responseDeleteRange: nested(3, () => DeleteRangeResponse),
-  responseTxn: nested(4, () => TxnResponse),
+  responseTxn: nested(4, () => EtcdTxnResponse),
 })
 
-export const TxnResponse: Message<ReadTxnResponse, WrittenTxnResponse> = message({
+export const EtcdTxnResponse: ProtobufMessage<ReadTxnResponse, WrittenTxnResponse> = message({
   header,
   succeeded: flag(2),
   responses: repeated(nested(3, () => ResponseOp)),

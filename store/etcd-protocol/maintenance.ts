@@ -16,7 +16,7 @@ import { message, nested } from '../../lib/platform/encoding/protobuf/message.ts
 
 const alarmType = enumKind(['NONE', 'NOSPACE', 'CORRUPT'])
 
-export const AlarmRequest = message({
+export const EtcdAlarmRequest = message({
   action: choice(1, enumKind(['GET', 'ACTIVATE', 'DEACTIVATE'])),
   memberId: unsignedId(2, 'memberID'),
   alarm: choice(3, alarmType),

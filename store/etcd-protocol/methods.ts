@@ -10,7 +10,7 @@ import * as health from './health.ts'
 import * as kv from './kv.ts'
 import * as lease from './lease.ts'
 import * as maintenance from './maintenance.ts'
-import type { Message } from '../../lib/platform/encoding/protobuf/message.ts'
+import type { ProtobufMessage } from '../../lib/platform/encoding/protobuf/message.ts'
 import * as watch from './watch.ts'
 
 /** A type-erased message, for converting between protobuf and JSON. */
@@ -31,7 +31,7 @@ export interface EtcdMethod {
   readonly streams: 'none' | 'response' | 'both'
 }
 
-function anyOf<Out, In>(table: Message<Out, In>): AnyMessage {
+function anyOf<Out, In>(table: ProtobufMessage<Out, In>): AnyMessage {
   return {
     bytesFromJson: (json) => table.encode(table.fromJson(json)),
     jsonFromBytes: (bytes) => table.toJson(table.decode(bytes)),
@@ -40,8 +40,8 @@ function anyOf<Out, In>(table: Message<Out, In>): AnyMessage {
 
 interface MethodOf<Q1, Q2, A1, A2> {
   readonly http: readonly string[]
-  readonly in: Message<Q1, Q2>
-  readonly out: Message<A1, A2>
+  readonly in: ProtobufMessage<Q1, Q2>
+  readonly out: ProtobufMessage<A1, A2>
   readonly streams?: EtcdMethod['streams']
 }
 
@@ -66,13 +66,23 @@ const electionOf = service('v3electionpb.Election')
 const healthOf = service('grpc.health.v1.Health')
 
 const keyValue: readonly EtcdMethod[] = [
-  kvOf('Range', { http: ['kv/range'], in: kv.RangeRequest, out: kv.RangeResponse }),
-  kvOf('RangeStream', { http: [], in: kv.RangeRequest, out: kv.RangeStreamResponse, streams: 'response' }),
+  kvOf('Range', { http: ['kv/range'], in: kv.EtcdRangeRequest, out: kv.EtcdRangeResponse }),
+  kvOf('RangeStream', {
+    http: [],
+    in: kv.EtcdRangeRequest,
+    out: kv.RangeStreamResponse,
+    streams: 'response',
+  }),
   kvOf('Put', { http: ['kv/put'], in: kv.PutRequest, out: kv.PutResponse }),
   kvOf('DeleteRange', { http: ['kv/deleterange'], in: kv.DeleteRangeRequest, out: kv.DeleteRangeResponse }),
-  kvOf('Txn', { http: ['kv/txn'], in: kv.TxnRequest, out: kv.TxnResponse }),
+  kvOf('Txn', { http: ['kv/txn'], in: kv.EtcdTxnRequest, out: kv.EtcdTxnResponse }),
   kvOf('Compact', { http: ['kv/compaction'], in: kv.CompactionRequest, out: HeaderOnly }),
-  watchOf('Watch', { http: ['watch'], in: watch.WatchRequest, out: watch.WatchResponse, streams: 'both' }),
+  watchOf('Watch', {
+    http: ['watch'],
+    in: watch.EtcdWatchRequest,
+    out: watch.WatchResponse,
+    streams: 'both',
+  }),
 ]
 
 const leases: readonly EtcdMethod[] = [
@@ -135,7 +145,7 @@ const members: readonly EtcdMethod[] = [
 const maintenanceMethods: readonly EtcdMethod[] = [
   maintenanceOf('Alarm', {
     http: ['maintenance/alarm'],
-    in: maintenance.AlarmRequest,
+    in: maintenance.EtcdAlarmRequest,
     out: maintenance.AlarmResponse,
   }),
   maintenanceOf('Status', { http: ['maintenance/status'], in: Empty, out: maintenance.StatusResponse }),

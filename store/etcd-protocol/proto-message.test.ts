@@ -6,7 +6,7 @@ import { LeaseGrantResponse } from './lease.ts'
 import { StatusResponse } from './maintenance.ts'
 import { etcdMethods } from './methods.ts'
 import { ProtoError } from '../../lib/platform/encoding/protobuf/reader.ts'
-import { WatchRequest, WatchResponse } from './watch.ts'
+import { EtcdWatchRequest, WatchResponse } from './watch.ts'
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
 const bytes = (text: string) => new TextEncoder().encode(text)
@@ -35,7 +35,7 @@ void t.test('each field type has the standard wire encoding', (t) => {
   t.equal(hex(WatchResponse.encode({ watchId: 'ffffffffffffffff' })), '10ffffffffffffffffff01')
   t.equal(hex(WatchResponse.encode({ watchId: '8000000000000000' })), '1080808080808080808001')
   t.equal(
-    hex(WatchRequest.encode({ progressRequest: {} })),
+    hex(EtcdWatchRequest.encode({ progressRequest: {} })),
     '1a00',
     'an empty nested message is still encoded',
   )
@@ -111,10 +111,11 @@ void t.test('repeated numbers are decoded both packed and unpacked', (t) => {
     .encode({ filters: [1, 0] })
     .finish()
   t.same(
-    WatchRequest.decode(Buffer.concat([Buffer.from([0x0a, packed.length]), packed])).createRequest?.filters,
+    EtcdWatchRequest.decode(Buffer.concat([Buffer.from([0x0a, packed.length]), packed])).createRequest
+      ?.filters,
     ['NODELETE', 'NOPUT'],
   )
-  t.same(WatchRequest.decode(Buffer.from('0a0428012800', 'hex')).createRequest?.filters, [
+  t.same(EtcdWatchRequest.decode(Buffer.from('0a0428012800', 'hex')).createRequest?.filters, [
     'NODELETE',
     'NOPUT',
   ])
@@ -122,16 +123,16 @@ void t.test('repeated numbers are decoded both packed and unpacked', (t) => {
 })
 
 void t.test('truncated, mistyped and too deeply nested messages are rejected', (t) => {
-  const whole = kv.TxnRequest.encode({
+  const whole = kv.EtcdTxnRequest.encode({
     compare: [{ result: 'EQUAL', target: 'MOD', key: bytes('k'), modRevision: 7 }],
     success: [{ requestPut: { key: bytes('k'), value: bytes('v'), lease: '00000000000000ff' } }],
     failure: [{ requestRange: { key: bytes('k'), limit: 1 } }],
   })
-  t.match(kv.TxnRequest.decode(whole).success[0]?.requestPut, { lease: '00000000000000ff' })
+  t.match(kv.EtcdTxnRequest.decode(whole).success[0]?.requestPut, { lease: '00000000000000ff' })
   const boundaries = new Set<number>()
   for (let at = 1; at < whole.length; at += 1) {
     try {
-      kv.TxnRequest.decode(whole.subarray(0, at))
+      kv.EtcdTxnRequest.decode(whole.subarray(0, at))
       boundaries.add(at)
     } catch (error) {
       t.ok(error instanceof ProtoError)
@@ -144,7 +145,7 @@ void t.test('truncated, mistyped and too deeply nested messages are rejected', (
   t.throws(() => kv.CompactionRequest.decode(Buffer.from('08ffffffffffffffffffff01', 'hex')), ProtoError)
   let deep: kv.WrittenTxnRequest = {}
   for (let depth = 0; depth < 200; depth += 1) deep = { success: [{ requestTxn: deep }] }
-  t.throws(() => kv.TxnRequest.decode(kv.TxnRequest.encode(deep)), { message: /nested too deeply/ })
+  t.throws(() => kv.EtcdTxnRequest.decode(kv.EtcdTxnRequest.encode(deep)), { message: /nested too deeply/ })
   t.end()
 })
 
@@ -178,12 +179,12 @@ void t.test(
       limit: '5',
       sortOrder: 'DESCEND',
     })
-    t.match(kv.RangeRequest.decode(request ?? bytes('')), {
+    t.match(kv.EtcdRangeRequest.decode(request ?? bytes('')), {
       key: bytes('foo'),
       limit: 5,
       sortOrder: 'DESCEND',
     })
-    const response = kv.RangeResponse.encode({
+    const response = kv.EtcdRangeResponse.encode({
       header: { clusterId: 'ffffffffffffffff', revision: 3 },
       kvs: [{ key: bytes('foo'), value: bytes(''), lease: 'ffffffffffffffff', version: 1 }],
       count: 1,

@@ -1,6 +1,6 @@
 /** Messages of the Watch service. Source: etcd `api/etcdserverpb/rpc.proto`. */
 import { header } from './header.ts'
-import { Event } from './kv.ts'
+import { EtcdEvent } from './kv.ts'
 import {
   bytes,
   choice,
@@ -26,7 +26,7 @@ export const WatchCreateRequest = message({
 })
 
 /** One of its fields is set. */
-export const WatchRequest = message({
+export const EtcdWatchRequest = message({
   createRequest: nested(1, () => WatchCreateRequest),
   cancelRequest: nested(2, () => WatchCancelRequest),
   progressRequest: nested(3, () => Empty),
@@ -42,5 +42,5 @@ export const WatchResponse = message({
   compactRevision: int(5),
   cancelReason: text(6),
   fragment: flag(7),
-  events: repeated(nested(11, () => Event)),
+  events: repeated(nested(11, () => EtcdEvent)),
 })

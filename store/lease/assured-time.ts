@@ -8,13 +8,16 @@
  *   lease clock   0 ────── 2 ───── 3.5 ───── 5      a lease of 5 s, renewed at 0 (committed), 2 and 3.5
  *   time left     5        3        3.5             it is sure to last 3 s
  */
-import type { Lease } from './lease-table.ts'
+import type { StoreLease } from './lease-table.ts'
 
 /**
  * `stampsMs` are the lease clock's readings in the unapplied renewals, in the order of the log. The result
  * counts from the last renewal, and is not positive if the lease may have expired.
  */
-export function assuredMs(lease: Pick<Lease, 'ttlMs' | 'expiresAtMs'>, stampsMs: readonly number[]): number {
+export function assuredMs(
+  lease: Pick<StoreLease, 'ttlMs' | 'expiresAtMs'>,
+  stampsMs: readonly number[],
+): number {
   let leastMs = lease.ttlMs
   let { expiresAtMs } = lease
   for (const stampMs of stampsMs) {

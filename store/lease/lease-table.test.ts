@@ -1,5 +1,5 @@
 import t from 'tap'
-import { bytes, putOf } from '../cluster.fixture.ts'
+import { utf8Bytes, putTransaction } from '../cluster.fixture.ts'
 import { Real } from '../mvcc/real.fixture.ts'
 import { toTerm } from '../../raft/index.ts'
 import { LeaseTable } from './lease-table.ts'
@@ -10,9 +10,9 @@ const id = '00000000000000ff'
 void t.test('an expired lease deletes its keys at one revision', (t) => {
   const real = new Real()
   real.command({ kind: 'lease-grant', id, ttlMs: 5000 }, 1000)
-  real.txn(putOf('a', '1', { lease: id }))
-  real.txn(putOf('b', '1', { lease: id }))
-  real.txn(putOf('c', '1'))
+  real.txn(putTransaction('a', '1', { lease: id }))
+  real.txn(putTransaction('b', '1', { lease: id }))
+  real.txn(putTransaction('c', '1'))
   t.ok(real.command({ kind: 'lease-expire', ids: [id] }, 6000).ok)
   t.equal(real.state.mvcc.revision, 5)
   t.same(
@@ -58,17 +58,17 @@ void t.test('a put with no lease or another lease detaches the key from its old 
   const real = new Real()
   const other = '00000000000000aa'
   for (const each of [id, other]) real.command({ kind: 'lease-grant', id: each, ttlMs: 2000 })
-  real.txn(putOf('a', '1', { lease: id }))
-  real.txn(putOf('b', '1', { lease: id }))
-  real.txn(putOf('a', '2'))
-  real.txn(putOf('b', '2', { lease: other }))
+  real.txn(putTransaction('a', '1', { lease: id }))
+  real.txn(putTransaction('b', '1', { lease: id }))
+  real.txn(putTransaction('a', '2'))
+  real.txn(putTransaction('b', '2', { lease: other }))
   real.command({ kind: 'lease-revoke', id })
   t.same(
     ['a', 'b'].map((key) => real.state.mvcc.get(key) !== undefined),
     [true, true],
   )
   t.same(real.state.mvcc.keysOfLease(other), ['b'])
-  t.ok(bytes('a'))
+  t.ok(utf8Bytes('a'))
   t.end()
 })
 

@@ -11,9 +11,9 @@
  * by the time since the last entry. While leases exist, the leader proposes an entry at least once a second
  * (`server/leases.ts`).
  */
-import { Refusal } from '../errors.ts'
+import { StoreRefusal } from '../errors.ts'
 
-export interface Lease {
+export interface StoreLease {
   readonly id: string
   readonly ttlMs: number
   /** On the lease clock. */
@@ -24,7 +24,7 @@ export interface Lease {
 const leasesMax = 1_000_000
 
 export class LeaseTable {
-  readonly #leases = new Map<string, Lease>()
+  readonly #leases = new Map<string, StoreLease>()
   #clockMs = 0
   /** A lower bound on the next expiry, so that frequent polling need not scan all leases. */
   #noneBeforeMs = 0
@@ -52,21 +52,24 @@ export class LeaseTable {
     return this.#leases.has(id)
   }
 
-  get(id: string): Lease | undefined {
+  get(id: string): StoreLease | undefined {
     return this.#leases.get(id)
   }
 
   /** @throws Refusal when the id is taken or there are too many */
   grant(id: string, ttlMs: number): void {
-    if (this.#leases.has(id)) throw new Refusal('lease-exists', `lease ${id} already exists`)
+    if (this.#leases.has(id)) throw new StoreRefusal('lease-exists', `lease ${id} already exists`)
     if (this.#leases.size >= leasesMax) {
-      throw new Refusal('too-many-requests', `the limit of ${leasesMax} leases has been reached; revoke some`)
+      throw new StoreRefusal(
+        'too-many-requests',
+        `the limit of ${leasesMax} leases has been reached; revoke some`,
+      )
     }
     this.restore({ id, ttlMs, expiresAtMs: this.#clockMs + ttlMs })
   }
 
   /** @throws Refusal `lease-not-found` */
-  keepAlive(id: string): Lease {
+  keepAlive(id: string): StoreLease {
     const lease = this.#get(id)
     const renewed = { ...lease, expiresAtMs: this.#clockMs + lease.ttlMs }
     this.#leases.set(id, renewed)
@@ -79,20 +82,20 @@ export class LeaseTable {
     this.#leases.delete(id)
   }
 
-  #get(id: string): Lease {
+  #get(id: string): StoreLease {
     const lease = this.#leases.get(id)
-    if (!lease) throw new Refusal('lease-not-found', `lease ${id} does not exist; it may have expired`)
+    if (!lease) throw new StoreRefusal('lease-not-found', `lease ${id} does not exist; it may have expired`)
     return lease
   }
 
   /** Restores a lease from a checkpoint or snapshot. */
-  restore(lease: Lease): void {
+  restore(lease: StoreLease): void {
     this.#leases.set(lease.id, lease)
     this.#noneBeforeMs = Math.min(this.#noneBeforeMs, lease.expiresAtMs)
   }
 
   /** Returns all leases, sorted by id. */
-  list(): readonly Lease[] {
+  list(): readonly StoreLease[] {
     return [...this.#leases.values()].sort((a, b) => (a.id < b.id ? -1 : 1))
   }
 
@@ -103,7 +106,7 @@ export class LeaseTable {
   }
 
   /** Returns up to `countMax` leases that have expired at `clockMs`, most overdue first. */
-  expired(clockMs: number, countMax: number): readonly Lease[] {
+  expired(clockMs: number, countMax: number): readonly StoreLease[] {
     if (clockMs < this.#noneBeforeMs) return []
     const over = [...this.#leases.values()].filter((lease) => lease.expiresAtMs <= clockMs)
     over.sort((a, b) => a.expiresAtMs - b.expiresAtMs || (a.id < b.id ? -1 : 1))

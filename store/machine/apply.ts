@@ -3,8 +3,8 @@
  * produce the same bytes on every member and on every replay. It uses no clock, no randomness and no I/O
  * except reading records; new records are returned for the caller to write.
  *
- * A `Refusal` is deterministic, so the entry still counts as applied. Any other exception is a local failure
- * and halts the member.
+ * A `StoreRefusal` is deterministic, so the entry still counts as applied. Any other exception is a local
+ * failure and halts the member.
  */
 import { unreachable } from '../../lib/platform/assert.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
@@ -16,11 +16,11 @@ import { type Alarm, AlarmTable } from '../alarm/alarm-table.ts'
 import type { AuthAction } from '../auth/actions.ts'
 import { AuthState } from '../auth/auth-state.ts'
 import { checkCommand, checkTxnAccess } from '../auth/check.ts'
-import { Refusal } from '../errors.ts'
-import { type Lease, LeaseTable } from '../lease/lease-table.ts'
+import { StoreRefusal } from '../errors.ts'
+import { type StoreLease, LeaseTable } from '../lease/lease-table.ts'
 import { MemberTable } from '../members/member-table.ts'
 import { Mvcc, type RecordSource, type RevisionChanges } from '../mvcc/mvcc.ts'
-import { applyTxn, deleteKeys, type TxnOutcome } from '../txn/txn.ts'
+import { applyTxn, deleteLeaseKeys, type TxnOutcome } from '../txn/txn.ts'
 import { decodeTxn } from '../txn/txn-codec.ts'
 import { hasPut } from '../txn/validate.ts'
 import { initialLevel, knownLevel } from './cluster-level.ts'
@@ -28,12 +28,12 @@ import { type Command, decodeFrame, type PlainCommand } from './command.ts'
 
 export type CommandOutcome =
   | ({ readonly ok: true; readonly revision: number } & Effects)
-  | { readonly ok: false; readonly refusal: Refusal }
+  | { readonly ok: false; readonly refusal: StoreRefusal }
 
 /** The results that are returned to a command's proposer. */
 interface Effects {
   readonly txn?: TxnOutcome
-  readonly lease?: Lease
+  readonly lease?: StoreLease
   /** For an auth command: its log index and the resulting auth revision. */
   readonly auth?: { readonly index: LogIndex; readonly revision: number }
   /** The alarms that were raised or cleared. */
@@ -140,7 +140,7 @@ export class StoreState {
       const effects = yield* this.#execute(plain, options)
       return { ok: true, revision: this.mvcc.revision, ...effects }
     } catch (error) {
-      if (error instanceof Refusal) return { ok: false, refusal: error }
+      if (error instanceof StoreRefusal) return { ok: false, refusal: error }
       throw error
     }
   }
@@ -196,20 +196,20 @@ export class StoreState {
 
   *#endLease(id: string, { sink, slice }: ApplyOptions): Sliced {
     this.leases.revoke(id)
-    const ended = yield* deleteKeys(this.mvcc, this.mvcc.keysOfLease(id), slice)
+    const ended = yield* deleteLeaseKeys(this.mvcc, this.mvcc.keysOfLease(id), slice)
     if (ended) sink(ended)
   }
 
   #compact(revision: number): void {
     const { mvcc } = this
     if (revision > mvcc.revision) {
-      throw new Refusal(
+      throw new StoreRefusal(
         'future-revision',
         `cannot compact revision ${revision}: the current revision is ${mvcc.revision}`,
       )
     }
     if (revision <= mvcc.compactRevision) {
-      throw new Refusal(
+      throw new StoreRefusal(
         'compacted',
         `revision ${revision} is already compacted (compact revision ${mvcc.compactRevision})`,
         {
@@ -222,13 +222,16 @@ export class StoreState {
   }
 }
 
-function noSpace(): Refusal {
-  return new Refusal(
+function noSpace(): StoreRefusal {
+  return new StoreRefusal(
     'no-space',
     'a member is out of space (alarm nospace): delete keys and compact; the alarm clears automatically once space is available',
   )
 }
 
-function overtaken(): Refusal {
-  return new Refusal('unavailable', 'a conflicting membership change was applied first; nothing was changed')
+function overtaken(): StoreRefusal {
+  return new StoreRefusal(
+    'unavailable',
+    'a conflicting membership change was applied first; nothing was changed',
+  )
 }

@@ -5,7 +5,7 @@
  * Format 1 (msgpack without the record extension): [1, leaseClockMs, [command, …]].
  */
 import { unreachable } from '../../lib/platform/assert.ts'
-import { showValue } from '../../lib/platform/encoding/msgpack.ts'
+import { describeDecoded } from '../../lib/platform/encoding/msgpack.ts'
 import type { Alarm } from '../alarm/alarm-table.ts'
 import {
   actionCells,
@@ -14,11 +14,11 @@ import {
   type Caller,
   callerCells,
   callerCommand,
-  parseAction,
+  parseAuthAction,
   parseCaller,
 } from '../auth/actions.ts'
 import { packCells, unpackCells } from '../cells.ts'
-import { Refusal } from '../errors.ts'
+import { StoreRefusal } from '../errors.ts'
 import {
   type MemberAction,
   memberActionCells,
@@ -120,9 +120,9 @@ function commandCells(command: Command): readonly unknown[] {
 export function decodeFrame(bytes: Uint8Array): CommandFrame {
   const cells = unpackCells(bytes, 'a command frame')
   if (cells[0] !== format) {
-    throw new Refusal(
+    throw new StoreRefusal(
       'invalid-argument',
-      `unknown command frame format ${showValue(cells[0])}; this member's release is too old for its log`,
+      `unknown command frame format ${describeDecoded(cells[0])}; this member's release is too old for its log`,
     )
   }
   return {
@@ -135,12 +135,12 @@ export function decodeFrame(bytes: Uint8Array): CommandFrame {
  * Returns the error that decoding this command would produce, if any. Call it before proposing: a committed
  * entry that cannot be decoded halts every member, again after each restart.
  */
-export function checkDecodable(command: Command): Refusal | undefined {
+export function checkDecodable(command: Command): StoreRefusal | undefined {
   try {
     parseCommand(commandCells(command))
     return undefined
   } catch (error) {
-    if (error instanceof Refusal) return error
+    if (error instanceof StoreRefusal) return error
     throw error
   }
 }
@@ -158,7 +158,7 @@ function parseCommand(value: unknown): Command {
 function parsePlain(cells: readonly unknown[]): PlainCommand {
   const number = parseCount(cells[0], 'command number')
   if (number >= authCommands.first && number <= authCommands.last) {
-    return { kind: 'auth', action: parseAction(cells) }
+    return { kind: 'auth', action: parseAuthAction(cells) }
   }
   if (number >= memberCommands.first && number <= memberCommands.last) {
     return { kind: 'member', action: parseMemberAction(cells) }
@@ -190,13 +190,13 @@ function parsePlain(cells: readonly unknown[]): PlainCommand {
       return { kind: 'tick' }
     case 8: {
       const action = alarmActions[parseCount(cells[1], 'alarm action')]
-      if (action === undefined) throw new Refusal('invalid-argument', 'unknown alarm action')
+      if (action === undefined) throw new StoreRefusal('invalid-argument', 'unknown alarm action')
       return { kind: 'alarm', action, ...parseAlarm(cells.slice(2)) }
     }
     case 9:
       return { kind: 'raise-level', level: parseCount(cells[1], 'level') }
     default:
-      throw new Refusal('invalid-argument', `unknown command ${number}`)
+      throw new StoreRefusal('invalid-argument', `unknown command ${number}`)
   }
 }
 
@@ -207,6 +207,6 @@ export function alarmCells({ memberId, alarm, isAutomatic }: Alarm): readonly un
 /** The inverse of `alarmCells`. @throws Refusal */
 export function parseAlarm(cells: readonly unknown[]): Alarm {
   const alarm = alarmTypes[parseCount(cells[1], 'alarm type')]
-  if (alarm === undefined) throw new Refusal('invalid-argument', 'unknown alarm type')
+  if (alarm === undefined) throw new StoreRefusal('invalid-argument', 'unknown alarm type')
   return { memberId: parseText(cells[0], 'member id'), alarm, isAutomatic: parseFlag(cells[2]) }
 }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { putOf } from '../cluster.fixture.ts'
+import { putTransaction } from '../cluster.fixture.ts'
 import { Real } from '../mvcc/real.fixture.ts'
 import { StoreState } from './apply.ts'
 import { decodeMetadata, encodeMetadata, restoreMetadata } from './metadata.ts'
@@ -40,11 +40,11 @@ void t.test('the level never decreases, and alarms still apply after a restart',
   const real = filled()
   real.command({ kind: 'raise-level', level: 1 })
   t.equal(real.state.level, 2)
-  t.match(real.txn(putOf('a', '1')), { refusal: { code: 'no-space' } })
+  t.match(real.txn(putTransaction('a', '1')), { refusal: { code: 'no-space' } })
   const back = restored(encodeMetadata(real.state, { withTables: true }))
   t.equal(back.alarms.has('nospace'), true)
   t.match(real.command({ kind: 'alarm', action: 'deactivate', ...nospace }), { alarms: [nospace] })
   t.match(real.command({ kind: 'alarm', action: 'deactivate', ...nospace }), { alarms: [] })
-  t.match(real.txn(putOf('a', '1')), { ok: true })
+  t.match(real.txn(putTransaction('a', '1')), { ok: true })
   t.end()
 })

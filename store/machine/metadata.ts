@@ -9,7 +9,7 @@
  * A backend batch with no records stores its log index as metadata without the lease, auth and member tables.
  */
 import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
-import { showValue } from '../../lib/platform/encoding/msgpack.ts'
+import { describeDecoded } from '../../lib/platform/encoding/msgpack.ts'
 import { type Epoch, type Lineage, lineageFrom } from '../../raft/lineage.ts'
 import { type ConfState, type LogIndex, type Term, toLogIndex, toMemberId, toTerm } from '../../raft/types.ts'
 import type { Alarm } from '../alarm/alarm-table.ts'
@@ -17,9 +17,9 @@ import { authCells, parseAuthContents } from '../auth/auth-codec.ts'
 import type { AuthContents } from '../auth/auth-state.ts'
 import { packCells, unpackCells } from '../cells.ts'
 import { BackendError } from '../errors.ts'
-import type { Lease } from '../lease/lease-table.ts'
+import type { StoreLease } from '../lease/lease-table.ts'
 import type { MemberContents } from '../members/member-table.ts'
-import { membersCells, parseMembers } from '../members/members-codec.ts'
+import { membersCells, parseMemberTable } from '../members/members-codec.ts'
 import { parseCount, parseFlag, parseList, parseMs, parseText } from '../parse.ts'
 import type { StoreState } from './apply.ts'
 import { knownLevel } from './cluster-level.ts'
@@ -34,7 +34,7 @@ export interface Metadata {
   readonly compactRevision: number
   readonly leaseClockMs: number
   readonly confState: ConfState | undefined
-  readonly leases: readonly Lease[]
+  readonly leases: readonly StoreLease[]
   /** Undefined if there are no users or roles. */
   readonly auth: AuthContents | undefined
   readonly members: MemberContents
@@ -95,7 +95,7 @@ export function unsealCells(bytes: Uint8Array, what: string): readonly unknown[]
 export function decodeMetadata(bytes: Uint8Array, what: string): Metadata {
   const cells = unsealCells(bytes, what)
   if (cells[0] !== format) {
-    throw new BackendError('corrupt', `${what} has unknown format ${showValue(cells[0])}`)
+    throw new BackendError('corrupt', `${what} has unknown format ${describeDecoded(cells[0])}`)
   }
   return {
     index: toLogIndex(parseCount(cells[1], 'index')),
@@ -106,7 +106,7 @@ export function decodeMetadata(bytes: Uint8Array, what: string): Metadata {
     confState: cells[6] === null ? undefined : parseConfState(cells[6]),
     leases: cells[8] === null ? [] : parseList(cells[8], 'leases').map(parseLease),
     auth: parseAuthContents(cells[9]),
-    members: parseMembers(cells[10]),
+    members: parseMemberTable(cells[10]),
     level: knownLevel(parseCount(cells[11], 'level')),
     alarms: parseList(cells[12], 'alarms').map((each) => parseAlarm(parseList(each, 'alarm'))),
     lineage: parseList(cells[13] ?? [], 'lineage').map(parseEpoch),
@@ -137,7 +137,7 @@ function parseConfState(value: unknown): ConfState {
   }
 }
 
-function parseLease(value: unknown): Lease {
+function parseLease(value: unknown): StoreLease {
   const cells = parseList(value, 'lease')
   return {
     id: parseText(cells[0], 'lease id'),

@@ -4,7 +4,7 @@
  */
 import type { StoreState } from './apply.ts'
 
-export interface Digest {
+export interface StateDigest {
   readonly hash: number
   readonly compactRevision: number
   readonly revision: number
@@ -14,7 +14,7 @@ const entriesMax = 1024
 /** The index, and the three numbers of its digest. */
 const cellsPerEntry = 4
 
-export function digestOf({ mvcc: { hash, compactRevision, revision } }: StoreState): Digest {
+export function stateDigestOf({ mvcc: { hash, compactRevision, revision } }: StoreState): StateDigest {
   return { hash: hash.at(revision), compactRevision, revision }
 }
 
@@ -31,7 +31,7 @@ export class RecentDigests {
   }
 
   /** Undefined if the entry is too old, or arrived in a snapshot. */
-  after(index: number): Digest | undefined {
+  after(index: number): StateDigest | undefined {
     const at = (index % entriesMax) * cellsPerEntry
     const [found, hash = 0, compactRevision = 0, revision = 0] = this.#cells.subarray(at)
     return found === index ? { hash, compactRevision, revision } : undefined

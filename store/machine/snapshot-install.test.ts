@@ -5,7 +5,14 @@ import { FilesError } from '../../lib/platform/files.ts'
 import type { SnapshotMeta } from '../../raft/index.ts'
 import { openStoreMachine } from './boot.ts'
 import type { StoreMachine } from './state-machine.ts'
-import { confState, Fixture, entryOf, apply, dumpState, filled } from './state-machine.fixture.ts'
+import {
+  fixtureConfState,
+  MachineFixture,
+  entryOf,
+  apply,
+  dumpState,
+  filled,
+} from './state-machine.fixture.ts'
 
 function snapshotBytes(machine: StoreMachine): Uint8Array {
   const reader = machine.openSnapshot()
@@ -17,11 +24,11 @@ function snapshotBytes(machine: StoreMachine): Uint8Array {
 
 function metaOf(machine: StoreMachine): SnapshotMeta {
   const { index, term } = machine.state
-  return { index, term, confState }
+  return { index, term, confState: fixtureConfState }
 }
 
 async function install(
-  fixture: Fixture,
+  fixture: MachineFixture,
   machine: StoreMachine,
   meta: SnapshotMeta,
   stream: Uint8Array,
@@ -41,7 +48,7 @@ void t.test('a snapshot with any chunk size reproduces the state and survives a 
   const { machine: from } = await filled(1n)
   const stream = snapshotBytes(from)
   for (const chunk of [1, 7, 300, 100_000]) {
-    const fixture = new Fixture(2n)
+    const fixture = new MachineFixture(2n)
     const machine = await fixture.open()
     apply(machine, [entryOf(1, [])])
     t.same(await install(fixture, machine, metaOf(from), stream, chunk), { error: undefined })
@@ -56,7 +63,7 @@ void t.test('a checkpoint in progress does not restore the state that an install
   const { machine: from } = await filled(1n)
   const stream = snapshotBytes(from)
   for (let leadMs = 0; leadMs < 20; leadMs += 1) {
-    const fixture = new Fixture(2n)
+    const fixture = new MachineFixture(2n)
     const machine = await fixture.open()
     apply(machine, [entryOf(1, [])])
     const ends: string[] = []
@@ -82,7 +89,7 @@ void t.test('a snapshot is unaffected by concurrent writes and compaction', asyn
   apply(machine, more)
   wal.push(...more)
   for (let chunk = reader.read(100); chunk; chunk = reader.read(100)) chunks.push(...chunk)
-  const fixture = new Fixture(3n)
+  const fixture = new MachineFixture(3n)
   const other = await fixture.open()
   const result = await install(fixture, other, meta, Uint8Array.from(chunks), 64)
   t.same(result, { error: undefined })
@@ -106,7 +113,7 @@ void t.test(
       Uint8Array.from([...stream, ...stream]),
     )
     for (const each of corrupted) {
-      const fixture = new Fixture(2n)
+      const fixture = new MachineFixture(2n)
       const machine = await fixture.open()
       apply(machine, [entryOf(1, [])])
       const before = dumpState(machine)
@@ -123,13 +130,13 @@ void t.test(
 void t.test('a crash in the middle of an install leaves the old state', async (t) => {
   const { machine: from } = await filled(1n)
   const stream = snapshotBytes(from)
-  const fixture = new Fixture(2n)
+  const fixture = new MachineFixture(2n)
   const machine = await fixture.open()
   apply(machine, [entryOf(1, [])])
   await fixture.checkpoint(machine)
   const before = dumpState(machine)
   const { index, term } = from.state
-  const writer = machine.beginInstall({ index, term, confState })
+  const writer = machine.beginInstall({ index, term, confState: fixtureConfState })
   writer.write(stream)
   await fixture.world.run(1)
   writer.finish(() => {})
@@ -141,7 +148,7 @@ void t.test('a crash in the middle of an install leaves the old state', async (t
 void t.test('a snapshot that starts while another is being aborted gets its own database', async (t) => {
   const { machine: from } = await filled(1n)
   const stream = snapshotBytes(from)
-  const fixture = new Fixture(2n, 20)
+  const fixture = new MachineFixture(2n, 20)
   const machine = await fixture.open()
   apply(machine, [entryOf(1, [])])
   const first = machine.beginInstall(metaOf(from))
@@ -156,7 +163,7 @@ void t.test('a snapshot that starts while another is being aborted gets its own 
 
 void t.test('an install on a full disk fails exactly once', async (t) => {
   const { machine: from } = await filled(1n)
-  const fixture = new Fixture(2n)
+  const fixture = new MachineFixture(2n)
   const machine = await fixture.open()
   apply(machine, [entryOf(1, [])])
   fixture.host.setFull(true)
@@ -172,7 +179,7 @@ void t.test('an install on a full disk fails exactly once', async (t) => {
 
 void t.test('a switch with unknown durability halts the member without losing data', async (t) => {
   const { machine: from } = await filled(1n)
-  const fixture = new Fixture(2n)
+  const fixture = new MachineFixture(2n)
   const { platform } = fixture.process
   const fatal: Error[] = []
   let isBroken = false

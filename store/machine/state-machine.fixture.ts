@@ -5,17 +5,17 @@ import { type SimProcess, SimWorld } from '../../lib/platform/sim/index.ts'
 import { complete } from '../../lib/platform/async/slices.ts'
 import { type ConfState, type Entry, toLogIndex, toMemberId, toTerm } from '../../raft/index.ts'
 import { MemoryBackendHost } from '../backend/memory/memory-backend.ts'
-import type { Compare, Operation } from '../client/store-client.ts'
-import { bytes } from '../cluster.fixture.ts'
+import type { Compare, TxnOperation } from '../client/store-client.ts'
+import { utf8Bytes } from '../cluster.fixture.ts'
 import { type CollectorState, GarbageCollector } from '../compaction/collector.ts'
 import { showKeyValue } from '../mvcc/real.fixture.ts'
-import { toKeyValue } from '../mvcc/record.ts'
+import { decodeKeyValue } from '../mvcc/record.ts'
 import { encodeTxn } from '../txn/txn-codec.ts'
 import { openStoreMachine } from './boot.ts'
 import { type Command, encodeFrame } from './command.ts'
 import type { StoreMachine } from './state-machine.ts'
 
-export const confState: ConfState = {
+export const fixtureConfState: ConfState = {
   voters: [toMemberId('00000000000000aa')],
   votersOutgoing: [],
   learners: [],
@@ -24,7 +24,7 @@ export const confState: ConfState = {
 }
 
 /** One member's state machine on a simulated machine. */
-export class Fixture {
+export class MachineFixture {
   readonly world: SimWorld
   readonly host: MemoryBackendHost
   process: SimProcess
@@ -100,7 +100,11 @@ export function entryOf(index: number, commands: readonly Command[]): Entry {
 }
 
 export function apply(machine: StoreMachine, entries: readonly Entry[]): void {
-  complete(machine.apply(entries.map((entry) => (entry.kind === 'empty' ? { entry, confState } : { entry }))))
+  complete(
+    machine.apply(
+      entries.map((entry) => (entry.kind === 'empty' ? { entry, confState: fixtureConfState } : { entry })),
+    ),
+  )
 }
 
 const everything = { start: '', end: undefined }
@@ -113,7 +117,7 @@ export function dumpState(machine: StoreMachine): string {
   for (let revision = Math.max(1, mvcc.compactRevision); revision <= mvcc.revision; revision += 1) {
     const { records, count } = mvcc.range({ range: everything, revision, ...plain })
     lines.push(
-      `${revision} (${count}): ${records.map((record) => showKeyValue(toKeyValue(record))).join('; ')}`,
+      `${revision} (${count}): ${records.map((record) => showKeyValue(decodeKeyValue(record))).join('; ')}`,
     )
     if (revision <= mvcc.compactRevision) continue
     const changes = [...machine.changesAt(revision).changes]
@@ -127,27 +131,27 @@ export function dumpState(machine: StoreMachine): string {
   return lines.join('\n')
 }
 
-export const txnOf = (success: readonly Operation[], compare: readonly Compare[] = []): Command => ({
+export const txnOf = (success: readonly TxnOperation[], compare: readonly Compare[] = []): Command => ({
   kind: 'txn',
   request: encodeTxn({ compare, success, failure: [] }),
 })
-export const putOf = (key: string, value: string) => ({
+export const putOperation = (key: string, value: string) => ({
   type: 'put' as const,
-  key: bytes(key),
-  value: bytes(value),
+  key: utf8Bytes(key),
+  value: utf8Bytes(value),
 })
 
 export async function filled(
   seed: bigint,
-): Promise<{ readonly fixture: Fixture; readonly machine: StoreMachine; readonly wal: Entry[] }> {
-  const fixture = new Fixture(seed)
+): Promise<{ readonly fixture: MachineFixture; readonly machine: StoreMachine; readonly wal: Entry[] }> {
+  const fixture = new MachineFixture(seed)
   const machine = await fixture.open()
   const wal: Entry[] = [entryOf(1, [])]
   for (let i = 2; i < 60; i += 1) {
     const puts = [0, 1].map((j) => ({
       type: 'put' as const,
-      key: bytes(`k${(i + j) % 9}`),
-      value: bytes(`v${i}`),
+      key: utf8Bytes(`k${(i + j) % 9}`),
+      value: utf8Bytes(`v${i}`),
     }))
     wal.push(entryOf(i, [{ kind: 'txn', request: encodeTxn({ compare: [], success: puts, failure: [] }) }]))
   }

@@ -3,25 +3,33 @@ import t from 'tap'
 import { seededRandom } from '../../lib/platform/random.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import type { Entry } from '../../raft/index.ts'
-import type { Operation } from '../client/store-client.ts'
-import { bytes } from '../cluster.fixture.ts'
-import type { Change } from '../mvcc/mvcc.ts'
+import type { TxnOperation } from '../client/store-client.ts'
+import { utf8Bytes } from '../cluster.fixture.ts'
+import type { RecordChange } from '../mvcc/mvcc.ts'
 import { backendKeyOf } from '../mvcc/record.ts'
 import { encodeTxn } from '../txn/txn-codec.ts'
 import type { Command } from './command.ts'
-import { Fixture, entryOf, apply, dumpState, txnOf, putOf, filled } from './state-machine.fixture.ts'
+import {
+  MachineFixture,
+  entryOf,
+  apply,
+  dumpState,
+  txnOf,
+  putOperation,
+  filled,
+} from './state-machine.fixture.ts'
 
-const key = fc.constantFrom('k1', 'k2', 'k3', 'k4').map(bytes)
+const key = fc.constantFrom('k1', 'k2', 'k3', 'k4').map(utf8Bytes)
 const leaseId = fc.constantFrom('0000000000000001', '00000000000000ff')
 const put = fc
   .tuple(key, fc.string({ maxLength: 4 }), fc.option(leaseId, { nil: undefined, freq: 4 }))
-  .map(([key, value, lease]) => ({ type: 'put' as const, key, value: bytes(value), lease }))
-const del = key.map((key) => ({ type: 'delete' as const, key, rangeEnd: bytes('k3') }))
+  .map(([key, value, lease]) => ({ type: 'put' as const, key, value: utf8Bytes(value), lease }))
+const del = key.map((key) => ({ type: 'delete' as const, key, rangeEnd: utf8Bytes('k3') }))
 const compare = fc.record({
   key,
   operator: fc.constantFrom('=' as const, '>' as const),
   target: fc.constant('value' as const),
-  value: fc.string({ maxLength: 1 }).map(bytes),
+  value: fc.string({ maxLength: 1 }).map(utf8Bytes),
 })
 const command: fc.Arbitrary<Command> = fc.oneof(
   {
@@ -82,9 +90,9 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 
 async function runSteps(steps: readonly Step[]): Promise<void> {
   const wal: Entry[] = []
-  const fixture = new Fixture(1n)
+  const fixture = new MachineFixture(1n)
   let machine = await fixture.open()
-  const reference = await new Fixture(2n).open()
+  const reference = await new MachineFixture(2n).open()
   let durable = 0
   for (const step of steps) {
     if (step.do === 'apply') {
@@ -135,10 +143,10 @@ void t.test(
   'a deleted key stays deleted if only the removal of its tombstone survives power loss',
   async (t) => {
     for (let seed = 0; seed < 40; seed += 1) {
-      const fixture = new Fixture(BigInt(seed))
+      const fixture = new MachineFixture(BigInt(seed))
       const machine = await fixture.open()
-      const remove = { type: 'delete' as const, key: bytes('k') }
-      const wal = [[txnOf([putOf('k', 'v')])], [txnOf([remove])], [txnOf([putOf('m', 'v')])]]
+      const remove = { type: 'delete' as const, key: utf8Bytes('k') }
+      const wal = [[txnOf([putOperation('k', 'v')])], [txnOf([remove])], [txnOf([putOperation('m', 'v')])]]
         .concat([[{ kind: 'compact' as const, revision: 4 }]])
         .map((commands, i) => entryOf(i + 1, commands))
       // One by one, so that each record has a block of its own.
@@ -155,13 +163,18 @@ void t.test(
 )
 
 void t.test('nothing that a replay reads is removed before a checkpoint covers the compaction', async (t) => {
-  const fixture = new Fixture(1n)
+  const fixture = new MachineFixture(1n)
   const machine = await fixture.open()
-  const wal = [entryOf(1, [txnOf([putOf('k', '1')])])]
+  const wal = [entryOf(1, [txnOf([putOperation('k', '1')])])]
   apply(machine, wal)
   await fixture.checkpoint(machine)
-  const isOne = { key: bytes('k'), target: 'value' as const, operator: '=' as const, value: bytes('1') }
-  const later = [[txnOf([putOf('m', '1')], [isOne])], [txnOf([putOf('k', '2')])]]
+  const isOne = {
+    key: utf8Bytes('k'),
+    target: 'value' as const,
+    operator: '=' as const,
+    value: utf8Bytes('1'),
+  }
+  const later = [[txnOf([putOperation('m', '1')], [isOne])], [txnOf([putOperation('k', '2')])]]
   wal.push(...later.map((commands, i) => entryOf(i + 2, commands)))
   wal.push(entryOf(4, [{ kind: 'compact', revision: 4 }]))
   apply(machine, wal.slice(1))
@@ -174,15 +187,19 @@ void t.test('nothing that a replay reads is removed before a checkpoint covers t
 })
 
 void t.test('a watch from the compact revision sees the surviving changes of that revision', async (t) => {
-  const fixture = new Fixture(1n)
+  const fixture = new MachineFixture(1n)
   const machine = await fixture.open()
-  const inner = (op: Operation): Operation => ({
+  const inner = (op: TxnOperation): TxnOperation => ({
     type: 'txn',
     request: { compare: [], success: [op], failure: [] },
   })
-  const there = [putOf('kept', '1'), inner(putOf('k', '1')), inner({ type: 'delete', key: bytes('k') })]
+  const there = [
+    putOperation('kept', '1'),
+    inner(putOperation('k', '1')),
+    inner({ type: 'delete', key: utf8Bytes('k') }),
+  ]
   apply(machine, [entryOf(1, []), entryOf(2, [txnOf(there)]), entryOf(3, [{ kind: 'compact', revision: 2 }])])
-  const keysOf = ({ changes }: { changes: Iterable<Change> }) =>
+  const keysOf = ({ changes }: { changes: Iterable<RecordChange> }) =>
     [...changes].map(({ sub, key }) => `${sub} ${key}`)
   t.same(keysOf(machine.changesAt(2)), ['0 kept', '1 k', '2 k'], 'while the changes are still in memory')
   await fixture.checkpoint(machine)
@@ -192,14 +209,17 @@ void t.test('a watch from the compact revision sees the surviving changes of tha
 })
 
 void t.test('a command sees earlier writes from the same log entry, however large', async (t) => {
-  const fixture = new Fixture(1n)
+  const fixture = new MachineFixture(1n)
   const machine = await fixture.open()
   const many = Array.from({ length: 100 }, (_, i) => i)
-  const large = many.map((i) => txnOf(many.map((j) => putOf(`foo/${i}/${j}`, 'x'))))
+  const large = many.map((i) => txnOf(many.map((j) => putOperation(`foo/${i}/${j}`, 'x'))))
   const commands = [
-    txnOf([putOf('k', 'v')]),
-    txnOf([{ type: 'delete', key: bytes('foo/'), rangeEnd: bytes('foo0') }]),
-    txnOf([putOf('k', 'w')], [{ key: bytes('k'), operator: '=', target: 'value', value: bytes('v') }]),
+    txnOf([putOperation('k', 'v')]),
+    txnOf([{ type: 'delete', key: utf8Bytes('foo/'), rangeEnd: utf8Bytes('foo0') }]),
+    txnOf(
+      [putOperation('k', 'w')],
+      [{ key: utf8Bytes('k'), operator: '=', target: 'value', value: utf8Bytes('v') }],
+    ),
   ]
   const entries = [entryOf(1, []), entryOf(2, large), entryOf(3, commands)]
   // Apply entries one at a time, as after a commit, and all at once, as during replay.

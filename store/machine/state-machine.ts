@@ -26,7 +26,7 @@ import type {
 } from '../../raft/state-machine.ts'
 import type { ConfState, LogIndex, Term } from '../../raft/types.ts'
 import type { Backend, BackendHost } from '../backend/backend.ts'
-import type { Change, RevisionChanges } from '../mvcc/mvcc.ts'
+import type { RecordChange, RevisionChanges } from '../mvcc/mvcc.ts'
 import { isLastOfRevision, type RecordWithId, recordKeyText, type RecordId } from '../mvcc/record.ts'
 import type { StoredRecords } from '../records/stored-records.ts'
 import type { ChangeLog } from '../watch/change-log.ts'
@@ -38,7 +38,7 @@ import {
   writeCheckpointFileSoon,
 } from './checkpoint-file.ts'
 import { encodeMetadata } from './metadata.ts'
-import { type Digest, digestOf, RecentDigests } from './recent-digests.ts'
+import { type StateDigest, stateDigestOf, RecentDigests } from './recent-digests.ts'
 import { SnapshotInstall } from './snapshot-install.ts'
 import { openSnapshotReader, type SnapshotReaderOptions } from './snapshot-reader.ts'
 import { appliedWrite, newStateOn, type StateOnBackend } from './state-on-backend.ts'
@@ -128,9 +128,9 @@ export class StoreMachine implements StateMachine {
   }
 
   /** The digest after an entry. Undefined unless the entry is among the last that this process applied. */
-  digestAfter(index: number): Digest | undefined {
+  digestAfter(index: number): StateDigest | undefined {
     this.assertConsistent()
-    return index === this.state.index ? digestOf(this.state) : this.#digests.after(index)
+    return index === this.state.index ? stateDigestOf(this.state) : this.#digests.after(index)
   }
 
   /** The current state, which may be partway through an entry; see `isApplying`. */
@@ -237,15 +237,15 @@ export class StoreMachine implements StateMachine {
    * Returns a revision's changes from memory or the backend. The revision must not be below the compact
    * revision, for which only the surviving changes are returned.
    */
-  changesAt(revision: number): { readonly changes: Iterable<Change> } {
+  changesAt(revision: number): { readonly changes: Iterable<RecordChange> } {
     return this.#changeLog.get(revision) ?? { changes: this.#storedChanges(revision) }
   }
 
-  *#storedChanges(revision: number): Generator<Change> {
+  *#storedChanges(revision: number): Generator<RecordChange> {
     const { mvcc } = this.state
     // A transaction may put and then delete a key, so the previous record can be in the same revision.
     const before = new Map<string, RecordId>()
-    const read = (sub: number): Change => {
+    const read = (sub: number): RecordChange => {
       const record = mvcc.readAt({ main: revision, sub })
       const key = recordKeyText(record)
       const previous = before.get(key) ?? mvcc.recordIdBefore(key, revision)

@@ -4,8 +4,8 @@
  * change and are applied atomically with it.
  */
 import { unreachable } from '../../lib/platform/assert.ts'
-import { showValue } from '../../lib/platform/encoding/msgpack.ts'
-import { Refusal } from '../errors.ts'
+import { describeDecoded } from '../../lib/platform/encoding/msgpack.ts'
+import { StoreRefusal } from '../errors.ts'
 import { parseCount, parseList, parseOptionalText, parseText } from '../parse.ts'
 
 /** The range of command numbers. */
@@ -46,12 +46,12 @@ export function parseMemberRecord(value: unknown): MemberRecord {
   return {
     id: parseText(cells[0], 'member id'),
     name: parseText(cells[1], 'member name'),
-    peerUrls: parseUrls(cells[2], 'peer URLs'),
-    clientUrls: parseUrls(cells[3], 'client URLs'),
+    peerUrls: parseUrlList(cells[2], 'peer URLs'),
+    clientUrls: parseUrlList(cells[3], 'client URLs'),
   }
 }
 
-export function parseUrls(value: unknown, what: string): readonly string[] {
+export function parseUrlList(value: unknown, what: string): readonly string[] {
   return parseList(value, what).map((url) => parseText(url, what))
 }
 
@@ -85,7 +85,7 @@ export function parseMemberAction(cells: readonly unknown[]): MemberAction {
       return {
         type: 'peer-urls',
         id: parseText(cells[1], 'member id'),
-        peerUrls: parseUrls(cells[2], 'peer URLs'),
+        peerUrls: parseUrlList(cells[2], 'peer URLs'),
       }
     case 22:
       return { type: 'initial', members: parseList(cells[1], 'members').map(parseMemberRecord) }
@@ -106,6 +106,6 @@ export function parseMemberAction(cells: readonly unknown[]): MemberAction {
         remove: parseText(cells[2], 'removed member'),
       }
     default:
-      throw new Refusal('invalid-argument', `unknown command ${showValue(cells[0])}`)
+      throw new StoreRefusal('invalid-argument', `unknown command ${describeDecoded(cells[0])}`)
   }
 }

@@ -2,7 +2,7 @@ import t from 'tap'
 import { decodeFrame, encodeFrame } from '../machine/command.ts'
 import type { MemberAction, MemberRecord } from './actions.ts'
 import { MemberTable } from './member-table.ts'
-import { membersCells, parseMembers } from './members-codec.ts'
+import { membersCells, parseMemberTable } from './members-codec.ts'
 import { decodeResponse, decodeRequest, encodeResponse, encodeRequest } from './requests.ts'
 
 function record(id: string, name = ''): MemberRecord {
@@ -81,8 +81,8 @@ void t.test('the table, actions, requests and responses round-trip through their
     t.same(decodeFrame(frame).commands, [{ kind: 'member', action }])
   }
   const contents = tableOf(...actions).contents()
-  t.same(parseMembers(membersCells(contents)), contents)
-  t.same(parseMembers(undefined), { records: [], removed: [], replacement: undefined })
+  t.same(parseMemberTable(membersCells(contents)), contents)
+  t.same(parseMemberTable(undefined), { records: [], removed: [], replacement: undefined })
   const request = { type: 'replace' as const, remove: '1', peerUrls: ['http://x:1'] }
   t.same(decodeRequest(encodeRequest(request)), request)
   const members = [{ ...record('1', 'one'), isLearner: true }]

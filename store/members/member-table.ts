@@ -12,7 +12,7 @@ import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { RaftMember } from '../../raft/raft-node.ts'
 import type { PeerDirectory } from '../../raft/state-machine.ts'
 import { toMemberId } from '../../raft/types.ts'
-import { Refusal } from '../errors.ts'
+import { StoreRefusal } from '../errors.ts'
 import type { MemberEndpoint } from '../native-protocol.ts'
 import type { MemberAction, MemberRecord } from './actions.ts'
 import { parseMemberUrl } from './urls.ts'
@@ -138,7 +138,7 @@ export class MemberTable {
     for (const { id, peerUrls: taken } of this.#records.values()) {
       const same = id === except ? undefined : peerUrls.find((url) => taken.includes(url))
       if (same !== undefined)
-        throw new Refusal('peer-url-exists', `member ${id} already has the peer URL ${same}`)
+        throw new StoreRefusal('peer-url-exists', `member ${id} already has the peer URL ${same}`)
     }
   }
 
@@ -154,8 +154,8 @@ export class MemberTable {
   }
 }
 
-function notFound(id: string): Refusal {
-  return new Refusal('member-not-found', `member ${id} does not exist`)
+function notFound(id: string): StoreRefusal {
+  return new StoreRefusal('member-not-found', `member ${id} does not exist`)
 }
 
 /** Returns an empty list if the member has no valid peer URL. */

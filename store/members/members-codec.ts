@@ -8,7 +8,7 @@ export function membersCells({ records, removed, replacement }: MemberContents):
 }
 
 /** The cell is absent from metadata that predates the member table. @throws Refusal */
-export function parseMembers(value: unknown): MemberContents {
+export function parseMemberTable(value: unknown): MemberContents {
   if (value === undefined || value === null) return { records: [], removed: [], replacement: undefined }
   const cells = parseList(value, 'members')
   const pair = cells[2] === null ? undefined : parseList(cells[2], 'replacement')

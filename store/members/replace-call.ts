@@ -11,7 +11,7 @@ export const replacesKey = 'skedia-replaces'
 
 const timeoutMs = 15_000
 
-export interface Replaced {
+export interface ReplacementResult {
   readonly added: string
   readonly members: readonly {
     readonly id: string
@@ -28,7 +28,7 @@ export async function replaceMember(
     readonly remove: string
     readonly peerUrls: readonly string[]
   },
-): Promise<Replaced> {
+): Promise<ReplacementResult> {
   const token = options.user && (await authenticate(channel, options.user))
   const metadata = { [replacesKey]: options.remove, ...(token === undefined ? {} : { token }) }
   const request = MemberAddRequest.encode({ peerUrls: [...options.peerUrls], isLearner: true })

@@ -1,12 +1,12 @@
 /** The encoding of membership requests forwarded to the leader, and of their responses. */
 import { unreachable } from '../../lib/platform/assert.ts'
-import { showValue } from '../../lib/platform/encoding/msgpack.ts'
+import { describeDecoded } from '../../lib/platform/encoding/msgpack.ts'
 import { packCells, unpackCells } from '../cells.ts'
 import { StoreError } from '../client/store-client.ts'
-import { Refusal } from '../errors.ts'
+import { StoreRefusal } from '../errors.ts'
 import { toErrorCode } from '../native-protocol.ts'
 import { parseFlag, parseList, parseOptionalText, parseText } from '../parse.ts'
-import { parseUrls } from './actions.ts'
+import { parseUrlList } from './actions.ts'
 import { infoCells, type MembershipChange, parseInfo } from './member-info.ts'
 
 export type MembershipRequest =
@@ -40,7 +40,7 @@ export function decodeRequest(bytes: Uint8Array): MembershipRequest {
   const cells = unpackCells(bytes, 'membership request')
   switch (cells[0]) {
     case 'add':
-      return { type: 'add', peerUrls: parseUrls(cells[1], 'peer URLs'), isLearner: parseFlag(cells[2]) }
+      return { type: 'add', peerUrls: parseUrlList(cells[1], 'peer URLs'), isLearner: parseFlag(cells[2]) }
     case 'remove':
     case 'promote':
       return { type: cells[0], id: parseText(cells[1], 'member id') }
@@ -48,16 +48,16 @@ export function decodeRequest(bytes: Uint8Array): MembershipRequest {
       return {
         type: 'update',
         id: parseText(cells[1], 'member id'),
-        peerUrls: parseUrls(cells[2], 'peer URLs'),
+        peerUrls: parseUrlList(cells[2], 'peer URLs'),
       }
     case 'replace':
       return {
         type: 'replace',
         remove: parseText(cells[1], 'member id'),
-        peerUrls: parseUrls(cells[2], 'peer URLs'),
+        peerUrls: parseUrlList(cells[2], 'peer URLs'),
       }
     default:
-      throw new Refusal('invalid-argument', `unknown membership request ${showValue(cells[0])}`)
+      throw new StoreRefusal('invalid-argument', `unknown membership request ${describeDecoded(cells[0])}`)
   }
 }
 

@@ -1,8 +1,8 @@
 /** A model of users, roles and permissions, as immutable data. Source: etcd `auth/store.go`. */
 import type { AuthAction, Caller, Permission } from '../auth/actions.ts'
-import { bytesOf, containsOf, type Span, textOf } from './key-space.ts'
+import { bytesOf, containsOf, type KeySpan, binaryTextOf } from './key-space.ts'
 
-export interface Access {
+export interface AccessModel {
   readonly isEnabled: boolean
   readonly revision: number
   /** Each user's roles. */
@@ -10,13 +10,13 @@ export interface Access {
   readonly roles: Readonly<Record<string, readonly Permission[]>>
 }
 
-export const initialAccess: Access = { isEnabled: false, revision: 1, users: {}, roles: {} }
+export const initialAccess: AccessModel = { isEnabled: false, revision: 1, users: {}, roles: {} }
 
-export function isKnown({ isEnabled, users }: Access, caller: Caller | undefined): boolean {
+export function isKnown({ isEnabled, users }: AccessModel, caller: Caller | undefined): boolean {
   return !isEnabled || (caller !== undefined && caller.user in users)
 }
 
-export function isAdmin({ isEnabled, users }: Access, caller: Caller | undefined): boolean {
+export function isAdmin({ isEnabled, users }: AccessModel, caller: Caller | undefined): boolean {
   return !isEnabled || (users[caller?.user ?? '']?.includes('root') ?? false)
 }
 
@@ -25,10 +25,10 @@ export function isAdmin({ isEnabled, users }: Access, caller: Caller | undefined
  * point inside the span at which a permission ends.
  */
 export function mayAccess(
-  access: Access,
+  access: AccessModel,
   caller: Caller | undefined,
   type: 'read' | 'write',
-  span: Span,
+  span: KeySpan,
 ): boolean {
   if (!access.isEnabled) return true
   if (!caller || caller.authRevision < access.revision) return false
@@ -40,13 +40,13 @@ export function mayAccess(
     granted.some(({ key, rangeEnd }) =>
       containsOf({ key: bytesOf(key), rangeEnd: rangeEnd ? bytesOf(rangeEnd) : undefined })(text),
     )
-  return isAdmin(access, caller) || [textOf(span.key), ...ends].every(isCovered)
+  return isAdmin(access, caller) || [binaryTextOf(span.key), ...ends].every(isCovered)
 }
 
 /** The state after `action`, or undefined if it must be refused. */
-export function changeAccess(access: Access, action: AuthAction): Access | undefined {
+export function changeAccess(access: AccessModel, action: AuthAction): AccessModel | undefined {
   const { isEnabled, users, roles } = access
-  const next = (isAllowed: boolean, change: Partial<Access>): Access | undefined =>
+  const next = (isAllowed: boolean, change: Partial<AccessModel>): AccessModel | undefined =>
     isAllowed ? { ...access, ...change, revision: access.revision + 1 } : undefined
   const user = 'user' in action ? action.user : ''
   const role = 'role' in action ? action.role : ''

@@ -6,20 +6,20 @@ import { isDefined } from '../../lib/platform/narrowing.ts'
 import type {
   Compare,
   KeyValue,
-  Operation,
+  TxnOperation,
   OperationResult,
   RangeRequest,
   RangeResponse,
   StoreErrorCode,
   TxnRequest,
   TxnResponse,
-  WatchEvent,
+  KeyEvent,
 } from '../client/store-client.ts'
 
-/** The live keys, indexed by `textOf(key)`. */
-export type Keys = ReadonlyMap<string, KeyValue>
+/** The live keys, indexed by `binaryTextOf(key)`. */
+export type LiveKeys = ReadonlyMap<string, KeyValue>
 
-export interface Span {
+export interface KeySpan {
   readonly key: Uint8Array
   readonly rangeEnd?: Uint8Array | undefined
 }
@@ -27,20 +27,20 @@ export interface Span {
 export interface KeySpace {
   readonly revision: number
   readonly compactRevision: number
-  keysAt(revision: number): Keys
+  keysAt(revision: number): LiveKeys
   hasLease(id: string): boolean
 }
 
 export interface TxnEffect {
   readonly response: TxnResponse
-  readonly keys: Keys
-  readonly events: readonly WatchEvent[]
+  readonly keys: LiveKeys
+  readonly events: readonly KeyEvent[]
 }
 
 const noBytes = new Uint8Array(0)
 
 /** One character per byte, so that texts sort like the bytes. */
-export function textOf(bytes: Uint8Array): string {
+export function binaryTextOf(bytes: Uint8Array): string {
   let text = ''
   for (const byte of bytes) text += String.fromCharCode(byte)
   return text
@@ -52,14 +52,14 @@ export function bytesOf(text: string): Uint8Array {
   return bytes
 }
 
-export function containsOf({ key, rangeEnd }: Span): (text: string) => boolean {
-  const start = textOf(key)
-  const end = rangeEnd && textOf(rangeEnd)
+export function containsOf({ key, rangeEnd }: KeySpan): (text: string) => boolean {
+  const start = binaryTextOf(key)
+  const end = rangeEnd && binaryTextOf(rangeEnd)
   return (text) => (end === undefined ? text === start : text >= start && (end === '\0' || text < end))
 }
 
 /** Sorted by key. */
-export function keysIn(keys: Keys, span: Span): readonly KeyValue[] {
+export function keysInSpan(keys: LiveKeys, span: KeySpan): readonly KeyValue[] {
   return [...keys.keys()]
     .filter(containsOf(span))
     .sort()
@@ -80,27 +80,27 @@ export function refusalsOf(space: KeySpace, request: TxnRequest): readonly Store
     }
     if (operation.type !== 'put') continue
     if (operation.lease !== undefined && !space.hasLease(operation.lease)) codes.push('lease-not-found')
-    if ((operation.ignoreValue || operation.ignoreLease) && !keys.has(textOf(operation.key)))
+    if ((operation.ignoreValue || operation.ignoreLease) && !keys.has(binaryTextOf(operation.key)))
       codes.push('key-not-found')
   }
   return codes
 }
 
 /** The request must have no refusals. */
-export function execute(space: KeySpace, request: TxnRequest): TxnEffect {
+export function executeModelTxn(space: KeySpace, request: TxnRequest): TxnEffect {
   const before = space.keysAt(space.revision)
   const keys = new Map(before)
-  const events: WatchEvent[] = []
+  const events: KeyEvent[] = []
   const revision = (): number => space.revision + Math.min(1, events.length)
-  const runOne = (operation: Operation): OperationResult => {
+  const runOne = (operation: TxnOperation): OperationResult => {
     if (operation.type === 'txn') return { type: 'txn', ...run(operation.request) }
     if (operation.type === 'range') {
       const read = operation.revision ? space.keysAt(operation.revision) : keys
-      return { type: 'range', revision: revision(), ...readRange(read, operation) }
+      return { type: 'range', revision: revision(), ...readModelRange(read, operation) }
     }
-    const found = keysIn(keys, operation)
+    const found = keysInSpan(keys, operation)
     if (operation.type === 'delete') {
-      events.push(...deleteKeys(keys, found, space.revision + 1))
+      events.push(...deleteModelKeys(keys, found, space.revision + 1))
       return { type: 'delete', deleted: found.length, prevKvs: operation.prevKv ? found : [] }
     }
     const [prevKv] = found
@@ -112,7 +112,7 @@ export function execute(space: KeySpace, request: TxnRequest): TxnEffect {
       version: (prevKv?.version ?? 0) + 1,
       lease: (operation.ignoreLease ? prevKv : operation)?.lease,
     }
-    keys.set(textOf(kv.key), kv)
+    keys.set(binaryTextOf(kv.key), kv)
     events.push({ type: 'put', kv, prevKv })
     return { type: 'put', prevKv: operation.prevKv ? prevKv : undefined }
   }
@@ -123,20 +123,20 @@ export function execute(space: KeySpace, request: TxnRequest): TxnEffect {
   return { response: { ...run(request), revision: revision() }, keys, events }
 }
 
-export function deleteKeys(
+export function deleteModelKeys(
   keys: Map<string, KeyValue>,
   gone: readonly KeyValue[],
   modRevision: number,
-): WatchEvent[] {
+): KeyEvent[] {
   return gone.map((prevKv) => {
-    keys.delete(textOf(prevKv.key))
+    keys.delete(binaryTextOf(prevKv.key))
     const kv = { key: prevKv.key, value: noBytes, createRevision: 0, modRevision, version: 0 }
     return { type: 'delete', kv, prevKv }
   })
 }
 
-export function readRange(keys: Keys, request: RangeRequest): Omit<RangeResponse, 'revision'> {
-  const all = keysIn(keys, request)
+export function readModelRange(keys: LiveKeys, request: RangeRequest): Omit<RangeResponse, 'revision'> {
+  const all = keysInSpan(keys, request)
   if (request.countOnly) return { kvs: [], more: false, count: all.length }
   const found = all.filter(
     ({ modRevision, createRevision }) =>
@@ -156,7 +156,7 @@ export function readRange(keys: Keys, request: RangeRequest): Omit<RangeResponse
 }
 
 /** The operations of both branches and of all nested transactions. */
-export function everyOperation({ success, failure }: TxnRequest): readonly Operation[] {
+export function everyOperation({ success, failure }: TxnRequest): readonly TxnOperation[] {
   return [...success, ...failure].flatMap((each) =>
     each.type === 'txn' ? [each, ...everyOperation(each.request)] : each,
   )
@@ -169,12 +169,15 @@ export function everyCompare(request: TxnRequest): readonly Compare[] {
   return [...request.compare, ...nested]
 }
 
-function chosenOperations(keys: Keys, { compare, success, failure }: TxnRequest): readonly Operation[] {
+function chosenOperations(
+  keys: LiveKeys,
+  { compare, success, failure }: TxnRequest,
+): readonly TxnOperation[] {
   const branch = compare.every((each) => holds(keys, each)) ? success : failure
   return branch.flatMap((each) => (each.type === 'txn' ? chosenOperations(keys, each.request) : each))
 }
 
-function invalidityOf(operation: Operation): StoreErrorCode[] {
+function invalidityOf(operation: TxnOperation): StoreErrorCode[] {
   if (operation.type === 'txn') return []
   const isPut = operation.type === 'put'
   return [
@@ -188,9 +191,9 @@ function invalidityOf(operation: Operation): StoreErrorCode[] {
  * Whether the operations could write a key twice. As in etcd, a put in a nested transaction may be followed
  * by a delete in a later nested transaction.
  */
-function writesTwice(operations: readonly Operation[]): boolean {
+function writesTwice(operations: readonly TxnOperation[]): boolean {
   const leaves = operations.map((each) => (each.type === 'txn' ? everyOperation(each.request) : [each]))
-  const conflicts = (put: Operation, at: number): boolean =>
+  const conflicts = (put: TxnOperation, at: number): boolean =>
     put.type === 'put' &&
     leaves.some((others, otherAt) => {
       const isLaterNested =
@@ -199,7 +202,8 @@ function writesTwice(operations: readonly Operation[]): boolean {
         (other) => other.type === 'put' || (other.type === 'delete' && !isLaterNested),
       )
       return (
-        otherAt !== at && writes.some((other) => other.type !== 'txn' && containsOf(other)(textOf(put.key)))
+        otherAt !== at &&
+        writes.some((other) => other.type !== 'txn' && containsOf(other)(binaryTextOf(put.key)))
       )
     })
   return (
@@ -211,13 +215,13 @@ function writesTwice(operations: readonly Operation[]): boolean {
   )
 }
 
-function holds(keys: Keys, compare: Compare): boolean {
-  const found = keysIn(keys, compare)
+function holds(keys: LiveKeys, compare: Compare): boolean {
+  const found = keysInSpan(keys, compare)
   if (found.length === 0 && compare.target === 'value') return false
   const missing = { key: noBytes, value: noBytes, createRevision: 0, modRevision: 0, version: 0 }
   const expected =
     compare.target === 'value'
-      ? textOf(compare.value)
+      ? binaryTextOf(compare.value)
       : compare.target === 'lease'
         ? signed(compare.value)
         : compare.value
@@ -228,7 +232,7 @@ function holds(keys: Keys, compare: Compare): boolean {
 }
 
 function fieldOf(kv: KeyValue, target: Compare['target'] | 'key'): number | string | bigint {
-  if (target === 'key' || target === 'value') return textOf(kv[target])
+  if (target === 'key' || target === 'value') return binaryTextOf(kv[target])
   if (target === 'lease') return signed(kv.lease ?? '0')
   return { mod: kv.modRevision, create: kv.createRevision, version: kv.version }[target]
 }

@@ -9,26 +9,26 @@ import {
   StoreError,
   type TxnRequest,
   type TxnResponse,
-  type WatchEvent,
+  type KeyEvent,
   type WatchRequest,
 } from '../client/store-client.ts'
 import {
   containsOf,
   everyCompare,
   everyOperation,
-  execute,
+  executeModelTxn,
   type KeySpace,
-  type Keys,
-  readRange,
+  type LiveKeys,
+  readModelRange,
   refusalsOf,
-  type Span,
-  textOf,
+  type KeySpan,
+  binaryTextOf,
 } from './key-space.ts'
 
 interface Change {
   readonly revision: number
   readonly key: string
-  readonly event: WatchEvent
+  readonly event: KeyEvent
 }
 
 export class ModelStore {
@@ -51,7 +51,7 @@ export class ModelStore {
   range(request: RangeRequest): RangeResponse {
     if (request.revision) this.#checkReadable(request.revision)
     const keys = this.#keysAt(request.revision || this.#revision, [request])
-    return { revision: this.#revision, ...readRange(keys, request) }
+    return { revision: this.#revision, ...readModelRange(keys, request) }
   }
 
   /** @throws StoreError */
@@ -65,9 +65,13 @@ export class ModelStore {
     }
     const [refusal] = refusalsOf(space, request)
     if (refusal) throw new StoreError(refusal, 'the transaction was refused')
-    const { response, events } = execute(space, request)
+    const { response, events } = executeModelTxn(space, request)
     this.load(
-      events.map(({ type, kv }) => ({ revision: kv.modRevision, key: textOf(kv.key), event: { type, kv } })),
+      events.map(({ type, kv }) => ({
+        revision: kv.modRevision,
+        key: binaryTextOf(kv.key),
+        event: { type, kv },
+      })),
     )
     return response
   }
@@ -85,7 +89,7 @@ export class ModelStore {
   }
 
   /** The events of a watch after `revision`. @throws StoreError `compacted` */
-  eventsAfter(request: WatchRequest, revision: number): WatchEvent[] {
+  eventsAfter(request: WatchRequest, revision: number): KeyEvent[] {
     if (revision + 1 < this.#compactRevision) throw this.#compacted()
     const matches = containsOf(request)
     const changes = this.changes.slice(
@@ -130,12 +134,12 @@ export class ModelStore {
    * Returns the keys in `spans` at a revision. The other keys are omitted, so that a write need not copy the
    * whole store.
    */
-  #keysAt(revision: number, spans: readonly Span[]): Keys {
+  #keysAt(revision: number, spans: readonly KeySpan[]): LiveKeys {
     const keys = new Map<string, KeyValue>()
     for (const span of spans)
       for (const key of span.rangeEnd
         ? [...this.#histories.keys()].filter(containsOf(span))
-        : [textOf(span.key)]) {
+        : [binaryTextOf(span.key)]) {
         const kv = this.#get(key, revision)
         if (kv) keys.set(key, kv)
       }

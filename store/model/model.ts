@@ -1,18 +1,18 @@
 /** A model of the store's replicated state, with its whole history: the expected outcome of each command. */
 import { defined } from '../../lib/platform/assert.ts'
 import type { Caller } from '../auth/actions.ts'
-import type { KeyValue, TxnRequest, WatchEvent } from '../client/index.ts'
+import type { KeyValue, TxnRequest, KeyEvent } from '../client/index.ts'
 import type { PlainCommand } from '../machine/command.ts'
-import { type Access, changeAccess, initialAccess, isAdmin, isKnown, mayAccess } from './access.ts'
+import { type AccessModel, changeAccess, initialAccess, isAdmin, isKnown, mayAccess } from './access.ts'
 import {
-  deleteKeys,
+  deleteModelKeys,
   everyCompare,
   everyOperation,
-  execute,
+  executeModelTxn,
   type KeySpace,
-  type Keys,
+  type LiveKeys,
   refusalsOf,
-  textOf,
+  binaryTextOf,
 } from './key-space.ts'
 import { showResponse } from './text.ts'
 
@@ -27,7 +27,7 @@ export interface ModelState {
   readonly leases: ReadonlyMap<string, { readonly ttlMs: number; readonly expiresAtMs: number }>
   /** Each alarm is a text of its type and its member id. */
   readonly alarms: ReadonlySet<string>
-  readonly access: Access
+  readonly access: AccessModel
 }
 
 /** A response as text, or the error codes that are acceptable. */
@@ -46,16 +46,16 @@ export class StoreModel {
     access: initialAccess,
   }
   /** The keys and events of each revision. Revision 1 is the empty store. */
-  readonly #history: { readonly keys: Keys; readonly events: readonly WatchEvent[] }[] = [0, 1].map(() => ({
+  readonly #history: { readonly keys: LiveKeys; readonly events: readonly KeyEvent[] }[] = [0, 1].map(() => ({
     keys: new Map(),
     events: [],
   }))
 
-  keysAt(revision: number): Keys {
+  keysAt(revision: number): LiveKeys {
     return defined(this.#history[revision], 'revision', revision).keys
   }
 
-  eventsAt(revision: number): readonly WatchEvent[] {
+  eventsAt(revision: number): readonly KeyEvent[] {
     return this.#history[revision]?.events ?? []
   }
 
@@ -78,7 +78,7 @@ export class StoreModel {
     const exceedsQuota = this.#isFull && everyOperation(request).some(({ type }) => type === 'put')
     const refusals = [...refusalsOf(space, request), ...(exceedsQuota ? ['no-space'] : [])]
     if (refusals.length > 0) return refusals
-    const { response, keys, events } = execute(space, request)
+    const { response, keys, events } = executeModelTxn(space, request)
     this.#commit(keys, events)
     return showResponse(response)
   }
@@ -151,17 +151,17 @@ export class StoreModel {
 
   #keysOf(lease: string): readonly KeyValue[] {
     const attached = [...this.keysAt(this.state.revision).values()].filter((kv) => kv.lease === lease)
-    return attached.sort((a, b) => (textOf(a.key) < textOf(b.key) ? -1 : 1))
+    return attached.sort((a, b) => (binaryTextOf(a.key) < binaryTextOf(b.key) ? -1 : 1))
   }
 
   #endLease(id: string): undefined {
     const { revision, leases } = this.state
     const keys = new Map(this.keysAt(revision))
-    this.#commit(keys, deleteKeys(keys, this.#keysOf(id), revision + 1))
+    this.#commit(keys, deleteModelKeys(keys, this.#keysOf(id), revision + 1))
     return this.#set({ leases: new Map([...leases].filter(([other]) => other !== id)) })
   }
 
-  #commit(keys: Keys, events: readonly WatchEvent[]): void {
+  #commit(keys: LiveKeys, events: readonly KeyEvent[]): void {
     if (events.length > 0) this.#set({ revision: this.#history.push({ keys, events }) - 1 })
   }
 

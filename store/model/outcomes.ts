@@ -1,7 +1,7 @@
 /** Converts what the store's state machine returns into the text that the model predicts. */
 import type { OperationResult } from '../client/index.ts'
 import type { CommandOutcome, StoreState } from '../machine/apply.ts'
-import { toKeyValue } from '../mvcc/record.ts'
+import { decodeKeyValue } from '../mvcc/record.ts'
 import type { OperationOutcome } from '../txn/txn.ts'
 import { anyAuthError, type Expected, type ModelState } from './model.ts'
 import { showResponse } from './text.ts'
@@ -23,15 +23,15 @@ function showSuccess({ txn, revision }: Extract<CommandOutcome, { ok: true }>): 
 function resultOf(outcome: OperationOutcome): OperationResult {
   switch (outcome.type) {
     case 'put':
-      return { type: 'put', prevKv: outcome.previous && toKeyValue(outcome.previous) }
+      return { type: 'put', prevKv: outcome.previous && decodeKeyValue(outcome.previous) }
     case 'delete':
       return {
         type: 'delete',
         deleted: outcome.deleted,
-        prevKvs: outcome.previous.map((each) => toKeyValue(each)),
+        prevKvs: outcome.previous.map((each) => decodeKeyValue(each)),
       }
     case 'range':
-      return { ...outcome, kvs: outcome.records.map((each) => toKeyValue(each)) }
+      return { ...outcome, kvs: outcome.records.map((each) => decodeKeyValue(each)) }
     case 'txn':
       return { ...outcome, results: outcome.results.map(resultOf) }
   }

@@ -1,10 +1,10 @@
 /** Canonical text for requests and responses, so that they can be compared and then shown whole. */
-import type { KeyValue, OperationResult, TxnResponse, WatchEvent } from '../client/index.ts'
-import { textOf } from './key-space.ts'
+import type { KeyValue, OperationResult, TxnResponse, KeyEvent } from '../client/index.ts'
+import { binaryTextOf } from './key-space.ts'
 
 export function showRequest(request: unknown): string {
   return JSON.stringify(request, (_key, value: unknown) =>
-    value instanceof Uint8Array ? textOf(value) : value,
+    value instanceof Uint8Array ? binaryTextOf(value) : value,
   )
 }
 
@@ -25,7 +25,7 @@ export function showResult(result: OperationResult): string {
   }
 }
 
-export function showEvent({ type, kv, prevKv }: WatchEvent): string {
+export function showEvent({ type, kv, prevKv }: KeyEvent): string {
   return `${type} ${showKeyValue(kv)}${prevKv ? ` after ${showKeyValue(prevKv)}` : ''}`
 }
 
@@ -34,5 +34,5 @@ export function showKeyValues(kvs: readonly KeyValue[]): string {
 }
 
 function showKeyValue({ key, value, modRevision, createRevision, version, lease }: KeyValue): string {
-  return `${textOf(key)}=${textOf(value)}@${modRevision} (version ${version}, created at ${createRevision}${lease ? `, lease ${lease}` : ''})`
+  return `${binaryTextOf(key)}=${binaryTextOf(value)}@${modRevision} (version ${version}, created at ${createRevision}${lease ? `, lease ${lease}` : ''})`
 }

@@ -2,13 +2,13 @@ import fc from 'fast-check'
 import t from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
-import type { Compare, Operation, TxnRequest } from '../client/store-client.ts'
-import { bytes } from '../cluster.fixture.ts'
-import { bytesOf, keysIn, textOf } from '../model/key-space.ts'
+import type { Compare, TxnOperation, TxnRequest } from '../client/store-client.ts'
+import { utf8Bytes } from '../cluster.fixture.ts'
+import { bytesOf, keysInSpan, binaryTextOf } from '../model/key-space.ts'
 import { type ModelCommand, StoreModel } from '../model/model.ts'
 import { findMismatch } from '../model/outcomes.ts'
 import { Real, showKeyValue } from './real.fixture.ts'
-import { recordChecksum, recordFields, recordKeyText, toKeyValue } from './record.ts'
+import { recordChecksum, recordFields, recordKeyText, decodeKeyValue } from './record.ts'
 import { scrambled } from './space-hash.ts'
 
 const keyText = fc.constantFrom('a', 'b', 'aa', 'ab', 'b\0', 'c', '\xff', '\xff\xff')
@@ -22,8 +22,8 @@ const withEnd = ([key, rangeEnd]: [Uint8Array, Uint8Array | undefined]) =>
 const leaseIds = ['0000000000000001', 'f000000000000002'] as const
 const lease = fc.option(fc.constantFrom(...leaseIds), { nil: undefined })
 
-const put: fc.Arbitrary<Operation> = fc.record({ type: fc.constant('put' as const), key, value, lease })
-const keepingPut: fc.Arbitrary<Operation> = fc
+const put: fc.Arbitrary<TxnOperation> = fc.record({ type: fc.constant('put' as const), key, value, lease })
+const keepingPut: fc.Arbitrary<TxnOperation> = fc
   .record({ key, value, lease, ignoreValue: fc.boolean(), ignoreLease: fc.boolean() })
   .map(({ value, lease, ...rest }) => ({
     type: 'put' as const,
@@ -31,7 +31,7 @@ const keepingPut: fc.Arbitrary<Operation> = fc
     value: rest.ignoreValue ? new Uint8Array(0) : value,
     lease: rest.ignoreLease ? undefined : lease,
   }))
-const del: fc.Arbitrary<Operation> = fc
+const del: fc.Arbitrary<TxnOperation> = fc
   .tuple(key, rangeEnd)
   .map((range) => ({ type: 'delete' as const, ...withEnd(range) }))
 const bound = fc.nat(12)
@@ -57,7 +57,7 @@ const arrangement = fc.record(
   { requiredKeys: [] },
 )
 /** Revision 1 is a placeholder for the latest revision before the transaction (see `pinned`). */
-const read: fc.Arbitrary<Operation> = fc
+const read: fc.Arbitrary<TxnOperation> = fc
   .tuple(fc.tuple(key, rangeEnd), fc.constantFrom(0, 1), fc.oneof(fc.constant({}), arrangement))
   .map(([range, revision, rest]) => ({ type: 'range' as const, revision, ...withEnd(range), ...rest }))
 const operator = fc.constantFrom('=' as const, '!=' as const, '<' as const, '>' as const)
@@ -75,7 +75,7 @@ const compared = fc.oneof(
 const compare: fc.Arbitrary<Compare> = fc
   .tuple(fc.tuple(key, rangeEnd), operator, compared)
   .map(([range, operator, rest]) => ({ ...withEnd(range), operator, ...rest }))
-const { txn } = fc.letrec<{ txn: TxnRequest; operation: Operation }>((tie) => ({
+const { txn } = fc.letrec<{ txn: TxnRequest; operation: TxnOperation }>((tie) => ({
   operation: fc.oneof(
     { depthSize: 'small', withCrossShrink: true, maxDepth: 3 },
     { weight: 6, arbitrary: put },
@@ -116,7 +116,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 )
 
 function pinned(request: TxnRequest, revision: number): TxnRequest {
-  const pin = (operation: Operation): Operation => {
+  const pin = (operation: TxnOperation): TxnOperation => {
     if (operation.type === 'txn') return { type: 'txn', request: pinned(operation.request, revision) }
     return operation.type === 'range' && operation.revision === 1 ? { ...operation, revision } : operation
   }
@@ -178,9 +178,9 @@ function compareAll(model: StoreModel, real: Real): void {
   compareHashes(real.state.mvcc, real)
   const everything: [Uint8Array, Uint8Array | undefined][] = [
     [Uint8Array.of(0), Uint8Array.of(0)],
-    [bytes('a'), bytes('b')],
-    [bytes('a'), undefined],
-    [bytes('b'), Uint8Array.of(0)],
+    [utf8Bytes('a'), utf8Bytes('b')],
+    [utf8Bytes('a'), undefined],
+    [utf8Bytes('b'), Uint8Array.of(0)],
   ]
   if (real.state.mvcc.revision !== model.state.revision)
     throw new Error(`revision ${real.state.mvcc.revision}, not ${model.state.revision}`)
@@ -190,7 +190,7 @@ function compareAll(model: StoreModel, real: Real): void {
     revision += 1
   ) {
     for (const [key, end] of everything) {
-      const wanted = keysIn(model.keysAt(revision), { key, rangeEnd: end }).map(showKeyValue)
+      const wanted = keysInSpan(model.keysAt(revision), { key, rangeEnd: end }).map(showKeyValue)
       const found = real.range(key, end, revision)
       if (found.lines.join('; ') !== wanted.join('; ')) {
         throw new Error(`at ${revision}: ${found.lines.join('; ')} instead of ${wanted.join('; ')}`)
@@ -219,7 +219,7 @@ void t.test('every key at every readable revision matches the model, across comp
       )
       const wanted = Array.from({ length: model.state.revision + 1 }, (_, at) => model.eventsAt(at))
         .flat()
-        .map(({ kv }) => `${textOf(kv.key)} ${kv.modRevision}`)
+        .map(({ kv }) => `${binaryTextOf(kv.key)} ${kv.modRevision}`)
       if (events.sort().join() !== wanted.sort().join()) throw new Error('events')
     }),
     { numRuns: runs(200), seed: 7 },
@@ -232,12 +232,16 @@ void t.test('only the newest records remain after compaction and garbage collect
   for (let i = 0; i < 50; i += 1) {
     real.txn({
       compare: [],
-      success: [{ type: 'put', key: bytes(`k${i % 5}`), value: bytes('v') }],
+      success: [{ type: 'put', key: utf8Bytes(`k${i % 5}`), value: utf8Bytes('v') }],
       failure: [],
     })
   }
-  real.txn({ compare: [], success: [{ type: 'delete', key: bytes('k0') }], failure: [] })
-  real.txn({ compare: [], success: [{ type: 'put', key: bytes('k1'), value: bytes('w') }], failure: [] })
+  real.txn({ compare: [], success: [{ type: 'delete', key: utf8Bytes('k0') }], failure: [] })
+  real.txn({
+    compare: [],
+    success: [{ type: 'put', key: utf8Bytes('k1'), value: utf8Bytes('w') }],
+    failure: [],
+  })
   t.ok(real.command({ kind: 'compact', revision: real.state.mvcc.revision }).ok)
   for (let i = 0; i < 20; i += 1) real.removeGarbage(10)
   t.equal(real.records.size, 4)
@@ -254,8 +258,8 @@ void t.test('recordIds lists every record once, in revision order', (t) => {
   for (let i = 0; i < 30; i += 1) {
     const puts = Array.from({ length: (i % 3) + 1 }, (_, j) => ({
       type: 'put' as const,
-      key: bytes(`k${(i + j) % 7}`),
-      value: bytes('v'),
+      key: utf8Bytes(`k${(i + j) % 7}`),
+      value: utf8Bytes('v'),
     }))
     real.txn({ compare: [], success: puts, failure: [] })
   }
@@ -271,16 +275,20 @@ void t.test(
   'a key put and deleted in one transaction is reported, hashed and compacted as two records',
   (t) => {
     const real = new Real()
-    const inner = (operation: Operation): Operation => ({
+    const inner = (operation: TxnOperation): TxnOperation => ({
       type: 'txn',
       request: { compare: [], success: [operation], failure: [] },
     })
-    real.txn({ compare: [], success: [{ type: 'put', key: bytes('a'), value: bytes('0') }], failure: [] })
+    real.txn({
+      compare: [],
+      success: [{ type: 'put', key: utf8Bytes('a'), value: utf8Bytes('0') }],
+      failure: [],
+    })
     real.txn({
       compare: [],
       success: [
-        inner({ type: 'put', key: bytes('a'), value: bytes('1') }),
-        inner({ type: 'delete', key: bytes('a') }),
+        inner({ type: 'put', key: utf8Bytes('a'), value: utf8Bytes('1') }),
+        inner({ type: 'delete', key: utf8Bytes('a') }),
       ],
       failure: [],
     })
@@ -289,7 +297,11 @@ void t.test(
     compareHashes(real.state.mvcc, real)
     real.reload()
     compareHashes(real.state.mvcc, real)
-    real.txn({ compare: [], success: [{ type: 'put', key: bytes('b'), value: bytes('1') }], failure: [] })
+    real.txn({
+      compare: [],
+      success: [{ type: 'put', key: utf8Bytes('b'), value: utf8Bytes('1') }],
+      failure: [],
+    })
     real.command({ kind: 'compact', revision: 3 })
     compareHashes(real.state.mvcc, real)
     real.command({ kind: 'compact', revision: 4 })
@@ -303,19 +315,19 @@ void t.test(
 void t.test('a range is counted correctly at both recent and distant revisions', (t) => {
   const real = new Real()
   for (let i = 0; i < 2_000; i += 1) {
-    const key = bytes(`k${String(i).padStart(5, '0')}`)
-    real.txn({ compare: [], success: [{ type: 'put', key, value: bytes('v') }], failure: [] })
+    const key = utf8Bytes(`k${String(i).padStart(5, '0')}`)
+    real.txn({ compare: [], success: [{ type: 'put', key, value: utf8Bytes('v') }], failure: [] })
   }
   real.txn({
     compare: [],
-    success: [{ type: 'delete', key: bytes('k00'), rangeEnd: bytes('k01') }],
+    success: [{ type: 'delete', key: utf8Bytes('k00'), rangeEnd: utf8Bytes('k01') }],
     failure: [],
   })
-  const all = [bytes('k'), bytes('l')] as const
+  const all = [utf8Bytes('k'), utf8Bytes('l')] as const
   t.match(real.range(...all, 2_001, 1), { count: 2_000, more: true })
   t.match(real.range(...all, 2_002, 1), { count: 1_000, more: true })
   t.match(real.range(...all, 11, 3), { count: 10, more: true, records: { length: 3 } })
-  t.match(real.range(bytes('k'), bytes('k00005'), 11, 3), { count: 5, more: true })
+  t.match(real.range(utf8Bytes('k'), utf8Bytes('k00005'), 11, 3), { count: 5, more: true })
   t.end()
 })
 
@@ -326,7 +338,7 @@ void t.test('keys-only reads use the index for current keys and records for old 
   const put = (key: string, lease?: string) =>
     real.txn({
       compare: [],
-      success: [{ type: 'put', key: bytes(key), value: bytes('v'), lease }],
+      success: [{ type: 'put', key: utf8Bytes(key), value: utf8Bytes('v'), lease }],
       failure: [],
     })
   put('a')
@@ -344,7 +356,7 @@ void t.test('keys-only reads use the index for current keys and records for old 
         isCountOnly: false,
         skipsCount: false,
       })
-      .records.map((record) => showKeyValue(toKeyValue(record)))
+      .records.map((record) => showKeyValue(decodeKeyValue(record)))
   t.same(keys(0), [`a= create 2 mod 3 version 2 lease ${id}`, 'b= create 4 mod 5 version 2'])
   t.same(keys(4), [`a= create 2 mod 3 version 2 lease ${id}`, 'b= create 4 mod 4 version 1'])
   real.records.clear()

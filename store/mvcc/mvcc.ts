@@ -43,7 +43,7 @@ interface KeyRecord extends RecordWithId {
 }
 
 /** A change log item: a put or a tombstone for one key. */
-export interface Change extends KeyRecord {
+export interface RecordChange extends KeyRecord {
   /** The id of the key's previous record; undefined if the key did not exist. */
   readonly previous: RecordId | undefined
 }
@@ -51,7 +51,7 @@ export interface Change extends KeyRecord {
 /** All changes of one revision, in sub-revision order. */
 export interface RevisionChanges {
   readonly revision: number
-  readonly changes: readonly Change[]
+  readonly changes: readonly RecordChange[]
 }
 
 export interface RangeQuery {
@@ -100,7 +100,7 @@ export class Mvcc {
   #survivors: { readonly revision: number; readonly subs: readonly number[] } | undefined
   #sizeBytes = 0
   /** The changes since the last `commit`. All but the last one are sealed. */
-  #uncommitted: Change[] = []
+  #uncommitted: RecordChange[] = []
   /** The slot of the last uncommitted change. */
   #lastSlot = -1
 

@@ -8,7 +8,7 @@ import { type Command, encodeFrame } from '../machine/command.ts'
 import { decodeTxn, encodeTxn } from '../txn/txn-codec.ts'
 import { toKeyRange, toKeyText } from './key.ts'
 import type { RevisionChanges } from './mvcc.ts'
-import { recordIdOf, backendKeyOf, toKeyValue } from './record.ts'
+import { recordIdOf, backendKeyOf, decodeKeyValue } from './record.ts'
 
 /** Formats a key-value pair as one line. */
 export function showKeyValue({ key, value, createRevision, modRevision, version, lease }: KeyValue): string {
@@ -59,7 +59,7 @@ export class Real {
     const range = toKeyRange(key, rangeEnd)
     const flags = { isKeysOnly: false, isCountOnly: false, skipsCount: false }
     const found = this.state.mvcc.range({ range, limit, revision, ...flags })
-    return { ...found, lines: found.records.map((record) => showKeyValue(toKeyValue(record))) }
+    return { ...found, lines: found.records.map((record) => showKeyValue(decodeKeyValue(record))) }
   }
 
   /** Removes garbage in the collector's order. */

@@ -151,7 +151,7 @@ export function withoutValue(bytes: Uint8Array): Uint8Array {
 }
 
 /** Decodes a record for clients. The key and value are views of `bytes`. */
-export function toKeyValue(bytes: Uint8Array): KeyValue {
+export function decodeKeyValue(bytes: Uint8Array): KeyValue {
   const keyEnd = keyEndOf(bytes)
   const lease = leaseOf(bytes)
   const keyValue = {

@@ -32,7 +32,7 @@ export interface BlockSpan {
   readonly count: number
 }
 
-export interface Block extends BlockSpan {
+export interface RecordBlock extends BlockSpan {
   readonly logIndex: number
   /** Indexed by position. Absent and removed records are undefined. */
   readonly records: readonly (Uint8Array | undefined)[]
@@ -51,8 +51,8 @@ export function isBlock(value: Uint8Array): boolean {
 }
 
 /** Packs records into blocks. They must be sorted by id. */
-export function packBlocks(records: Iterable<RecordWithId>, logIndex: number): readonly Block[] {
-  const blocks: Block[] = []
+export function packBlocks(records: Iterable<RecordWithId>, logIndex: number): readonly RecordBlock[] {
+  const blocks: RecordBlock[] = []
   let bytes = 0
   let span: BlockSpan | undefined
   let held: (Uint8Array | undefined)[] = []
@@ -80,7 +80,7 @@ export function packBlocks(records: Iterable<RecordWithId>, logIndex: number): r
   return blocks
 }
 
-export function encodeBlock({ first, isWithinRevision, logIndex, records }: Block): Uint8Array {
+export function encodeBlock({ first, isWithinRevision, logIndex, records }: RecordBlock): Uint8Array {
   const recordsAt = headerBytes + 4 * records.length
   let length = recordsAt
   for (const record of records) length += record?.length ?? 0
@@ -108,7 +108,7 @@ function headerChecksum(bytes: Uint8Array, count: number, sub: number): number {
 /**
  * Decodes the block stored at `first` without copying its records. Returns a description if it is corrupt.
  */
-export function decodeBlock(bytes: Uint8Array, first: RecordId): Block | string {
+export function decodeBlock(bytes: Uint8Array, first: RecordId): RecordBlock | string {
   const count = bytes[5] ?? 0
   const recordsAt = headerBytes + 4 * count
   if (count < 1 || count > positionsMax || bytes.length < recordsAt) return 'its block header is truncated'

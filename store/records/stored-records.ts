@@ -16,7 +16,7 @@ import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
 import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import type { Backend, BackendEntry, BackendWrite } from '../backend/backend.ts'
 import { type RecordWithId, backendKeyOf, recordIdOf, type RecordId } from '../mvcc/record.ts'
-import { type Block, decodeBlock, encodeBlock, packBlocks, positionIn } from './block.ts'
+import { type RecordBlock, decodeBlock, encodeBlock, packBlocks, positionIn } from './block.ts'
 import { BlockDirectory } from './block-directory.ts'
 import { corruptRecord, type RecordReader, type RecordSnapshot } from './record-source.ts'
 
@@ -110,7 +110,7 @@ export class StoredRecords implements RecordReader {
   ): Promise<{ readonly logIndex: number; readonly later: readonly BackendWrite[] }> {
     const later: BackendWrite[] = []
     let logIndex = 0
-    let held: Block | undefined
+    let held: RecordBlock | undefined
     for await (const entries of scan) {
       for (const [key, value] of entries) {
         const recordId = recordIdOf(key)
@@ -144,7 +144,7 @@ export class StoredRecords implements RecordReader {
     throw corruptRecord(first, this.#path, 'the mark of its block is damaged')
   }
 
-  #found(block: Block | undefined, visit: (found: RecordWithId) => void, live?: number): void {
+  #found(block: RecordBlock | undefined, visit: (found: RecordWithId) => void, live?: number): void {
     if (!block) return
     const held = maskOf(block)
     this.#blocks.add(block, held, live)
@@ -162,7 +162,7 @@ class BlockReader implements RecordReader {
   readonly #blocks: BlockDirectory
   readonly #path: string
   /** Recently read blocks, replaced round-robin. */
-  readonly #cached: Block[] = []
+  readonly #cached: RecordBlock[] = []
   #next = 0
 
   constructor(options: {
@@ -183,7 +183,7 @@ class BlockReader implements RecordReader {
   }
 
   /** @throws BackendError when it is missing or damaged */
-  block(first: RecordId): Block {
+  block(first: RecordId): RecordBlock {
     const cached = this.#cached.find(
       (block) => block.first.main === first.main && block.first.sub === first.sub,
     )
@@ -193,27 +193,27 @@ class BlockReader implements RecordReader {
     return this.#cache(this.decoded(bytes, first))
   }
 
-  #cache(block: Block): Block {
+  #cache(block: RecordBlock): RecordBlock {
     this.#cached[this.#next] = block
     this.#next = (this.#next + 1) % cachedBlocksMax()
     return block
   }
 
   /** @throws BackendError when it is damaged */
-  decoded(bytes: Uint8Array, first: RecordId): Block {
+  decoded(bytes: Uint8Array, first: RecordId): RecordBlock {
     const block = decodeBlock(bytes, first)
     if (typeof block === 'string') throw corruptRecord(first, this.#path, block)
     return block
   }
 }
 
-function recordIdAt({ first, isWithinRevision }: Block, position: number): RecordId {
+function recordIdAt({ first, isWithinRevision }: RecordBlock, position: number): RecordId {
   return isWithinRevision
     ? { main: first.main, sub: first.sub + position }
     : { main: first.main + position, sub: 0 }
 }
 
-function withOnly(block: Block, live: number): Block {
+function withOnly(block: RecordBlock, live: number): RecordBlock {
   return {
     ...block,
     records: block.records.map((record, i) => (((live >>> i) & 1) === 1 ? record : undefined)),
@@ -221,7 +221,7 @@ function withOnly(block: Block, live: number): Block {
 }
 
 /** A bit per position that holds a record. */
-function maskOf({ records }: Block): number {
+function maskOf({ records }: RecordBlock): number {
   let mask = 0
   for (let i = 0; i < records.length; i += 1) if (records[i] !== undefined) mask |= 1 << i
   return mask >>> 0

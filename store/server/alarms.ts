@@ -1,8 +1,8 @@
 /** Alarm operations, and the automatic raising and clearing of this member's `nospace` alarm. */
 import type { Alarm, AlarmType } from '../alarm/alarm-table.ts'
 import { type Responder, mapResponse } from './responder.ts'
-import type { Replica } from './replica.ts'
-import type { Space } from './space.ts'
+import type { LocalReplica } from './replica.ts'
+import type { StorageQuota } from './space.ts'
 
 export interface AlarmRequest {
   readonly action: 'get' | 'activate' | 'deactivate'
@@ -13,12 +13,12 @@ export interface AlarmRequest {
 }
 
 export class AlarmOperations {
-  readonly #replica: Replica
-  readonly #space: Space
+  readonly #replica: LocalReplica
+  readonly #space: StorageQuota
   /** Number of automatic alarm proposals in flight. */
   #changing = 0
 
-  constructor(replica: Replica, space: Space) {
+  constructor(replica: LocalReplica, space: StorageQuota) {
     this.#replica = replica
     this.#space = space
   }

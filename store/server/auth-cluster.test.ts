@@ -2,7 +2,7 @@ import t from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
 import type { Caller } from '../auth/actions.ts'
 import { permit } from '../auth/auth.fixture.ts'
-import { ClusterFixture, type FixtureMember, putOf } from '../cluster.fixture.ts'
+import { ClusterFixture, type FixtureMember, putTransaction } from '../cluster.fixture.ts'
 import type { AuthOperations } from './auth.ts'
 import type { StoreService } from './service.ts'
 
@@ -89,7 +89,7 @@ void t.test('etcd 14571: members stay consistent when auth is enabled under load
   const outcomes = new Map<string, number>()
   const load = async (at: FixtureMember, name: string) => {
     for (let index = 0; index < 40; index += 1) {
-      const request = putOf(`${name}${index}`, 'v')
+      const request = putTransaction(`${name}${index}`, 'v')
       const result = await new Promise((resolve) =>
         serviceOf(at).operationsFor(undefined).kv.txn(request, resolve),
       )
@@ -123,7 +123,7 @@ void t.test('after a snapshot install, a member has the users and can issue and 
   for (let index = 0; index < 60; index += 1) {
     const found = await world.callerOf(leader, root)
     const caller = found instanceof Error ? undefined : found.caller
-    const request = putOf(`k${index}`, 'v')
+    const request = putTransaction(`k${index}`, 'v')
     await world.invoke((respond) => serviceOf(leader).operationsFor(caller).kv.txn(request, respond))
   }
   await cluster.restart(behind)
@@ -154,7 +154,9 @@ void t.test('a member that catches up by snapshot refuses a token that was revok
   // The first appends are delivered late, so the change comes after them.
   for (let index = 0; index < 100; index += 1) {
     if (index === 10) await world.on(leader, (auth, done) => auth.userChangePassword(change, root(), done))
-    await world.invoke((respond) => serviceOf(leader).operationsFor(root()).kv.txn(putOf('k', 'v'), respond))
+    await world.invoke((respond) =>
+      serviceOf(leader).operationsFor(root()).kv.txn(putTransaction('k', 'v'), respond),
+    )
   }
   cluster.world.network.links.healAll()
   await world.converge()
@@ -175,7 +177,9 @@ void t.test(
     const found = await world.callerOf(first, joe)
     const before = found instanceof Error ? undefined : found.caller
     const put = (caller: Caller | undefined) =>
-      world.invoke((respond) => serviceOf(first).operationsFor(caller).kv.txn(putOf('k', 'v'), respond))
+      world.invoke((respond) =>
+        serviceOf(first).operationsFor(caller).kv.txn(putTransaction('k', 'v'), respond),
+      )
     t.notOk((await put(before)) instanceof Error)
     const root = { user: 'root', authRevision: Number.MAX_SAFE_INTEGER }
     const revoke = { role: 'keys', key: 'k', rangeEnd: 'l' }

@@ -1,14 +1,14 @@
 /** Loads the keys named in `--auth-token` at startup. */
 import type { Platform } from '../../lib/platform/platform.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import { Jwt } from '../auth/jwt.ts'
+import { JwtTokens } from '../auth/jwt.ts'
 import { parseTokenOptions } from '../auth/token-options.ts'
 
 /** Returns undefined for simple tokens. @throws Error that names the option, the file and the problem */
 export function openTokens(
   platform: Pick<Platform, 'clock' | 'crypto' | 'files'>,
   authToken: string | undefined,
-): Jwt | undefined {
+): JwtTokens | undefined {
   const options = parseTokenOptions(authToken ?? 'simple')
   if (options.type === 'simple') return undefined
   const { method, ttlMs } = options
@@ -35,7 +35,7 @@ export function openTokens(
   const privateKey = read('priv-key', options.privateKeyFile)
   if (isHmac) {
     if (!privateKey) throw new Error(`--auth-token: the secret of ${method} in priv-key is empty`)
-    return new Jwt(platform, { method, privateKey, publicKey: privateKey, ttlMs })
+    return new JwtTokens(platform, { method, privateKey, publicKey: privateKey, ttlMs })
   }
   const ofPrivate = publicOf('priv-key', privateKey)
   const given = publicOf('pub-key', read('pub-key', options.publicKeyFile))
@@ -46,5 +46,5 @@ export function openTokens(
   if (publicKey === undefined) throw new Error('--auth-token: neither pub-key nor priv-key is given')
   if (!platform.crypto.isKeyOf({ method, publicKey }))
     throw new Error(`--auth-token: ${method} does not sign with this key type; use another sign-method`)
-  return new Jwt(platform, { method, privateKey, publicKey, ttlMs })
+  return new JwtTokens(platform, { method, privateKey, publicKey, ttlMs })
 }

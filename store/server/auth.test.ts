@@ -2,7 +2,7 @@ import t from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
 import { simTokenKey } from '../../lib/platform/sim/crypto.ts'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
-import { Jwt } from '../auth/jwt.ts'
+import { JwtTokens } from '../auth/jwt.ts'
 import type { StoreError } from '../client/store-client.ts'
 import { Real } from '../mvcc/real.fixture.ts'
 import { AuthOperations, type AuthReplica } from './auth.ts'
@@ -25,7 +25,7 @@ function make(options: { readonly isJwt?: boolean } = {}) {
     atIndex: (index, run) => gate.waits.push({ index, run }),
   }
   const jwt = options.isJwt
-    ? new Jwt(platform, { method: 'RS256', ...simTokenKey('k'), ttlMs: 60_000 })
+    ? new JwtTokens(platform, { method: 'RS256', ...simTokenKey('k'), ttlMs: 60_000 })
     : undefined
   const operations = new AuthOperations(platform, { replica, jwt })
   /** Advances virtual time until the operation responds. */

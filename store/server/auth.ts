@@ -14,7 +14,7 @@ import { type Crypto, PasswordError } from '../../lib/platform/crypto.ts'
 import type { AuthAction, Caller, Permission } from '../auth/actions.ts'
 import { root } from '../auth/auth-state.ts'
 import { checkRead } from '../auth/check.ts'
-import type { Jwt } from '../auth/jwt.ts'
+import type { JwtTokens } from '../auth/jwt.ts'
 import { PasswordCheck } from '../auth/password-check.ts'
 import { indexOfToken, newTokenPrefix, SimpleTokens, tokenOf } from '../auth/tokens.ts'
 import { StoreError } from '../client/store-client.ts'
@@ -45,7 +45,7 @@ export interface AuthStatus {
   readonly authRevision: number
 }
 
-export interface Revision {
+export interface AuthRevision {
   readonly revision: number
 }
 
@@ -64,14 +64,14 @@ export class AuthOperations {
   readonly #platform: { readonly crypto: Crypto; readonly clock: Clock }
   readonly #passwords: PasswordCheck
   readonly #tokens: SimpleTokens
-  readonly #jwt: Jwt | undefined
+  readonly #jwt: JwtTokens | undefined
   readonly #bcryptCost: number | undefined
   #tokenWaits = 0
 
   /** Uses simple tokens if `jwt` is undefined. */
   constructor(
     platform: { readonly crypto: Crypto; readonly clock: Clock },
-    options: { readonly replica: AuthReplica; readonly jwt: Jwt | undefined } & AuthTuning,
+    options: { readonly replica: AuthReplica; readonly jwt: JwtTokens | undefined } & AuthTuning,
   ) {
     this.#platform = platform
     this.#replica = options.replica
@@ -175,7 +175,7 @@ export class AuthOperations {
   // ── Changes ───────────────────────────────────────────────────────────────────────────────────────
 
   /** Authorizes and proposes an action. Unauthorized requests never reach the log. */
-  #change(caller: Caller | undefined, action: AuthAction, respond: Responder<Revision>): void {
+  #change(caller: Caller | undefined, action: AuthAction, respond: Responder<AuthRevision>): void {
     const error = this.#caught(() => this.#state.auth.checkAdmin(caller))
     if (error) {
       respond(error)
@@ -197,11 +197,11 @@ export class AuthOperations {
     }
   }
 
-  enable(caller: Caller | undefined, respond: Responder<Revision>): void {
+  enable(caller: Caller | undefined, respond: Responder<AuthRevision>): void {
     this.#change(caller, { type: 'enable' }, respond)
   }
 
-  disable(caller: Caller | undefined, respond: Responder<Revision>): void {
+  disable(caller: Caller | undefined, respond: Responder<AuthRevision>): void {
     this.#change(caller, { type: 'disable' }, respond)
   }
 
@@ -209,7 +209,7 @@ export class AuthOperations {
   userAdd(
     request: { readonly user: string; readonly password: string | undefined },
     caller: Caller | undefined,
-    respond: Responder<Revision>,
+    respond: Responder<AuthRevision>,
   ): void {
     const { user, password } = request
     if (password === undefined) {
@@ -224,7 +224,7 @@ export class AuthOperations {
   userChangePassword(
     request: { readonly user: string; readonly password: string },
     caller: Caller | undefined,
-    respond: Responder<Revision>,
+    respond: Responder<AuthRevision>,
   ): void {
     this.#withHash({ caller, password: request.password }, respond, (passwordHash) =>
       this.#change(caller, { type: 'user-change-password', user: request.user, passwordHash }, respond),
@@ -233,7 +233,7 @@ export class AuthOperations {
 
   #withHash(
     { caller, password }: { readonly caller: Caller | undefined; readonly password: string },
-    respond: Responder<Revision>,
+    respond: Responder<AuthRevision>,
     use: (hash: string) => void,
   ): void {
     // Authorize first, because hashing is expensive.
@@ -249,14 +249,14 @@ export class AuthOperations {
     })
   }
 
-  userDelete(user: string, caller: Caller | undefined, respond: Responder<Revision>): void {
+  userDelete(user: string, caller: Caller | undefined, respond: Responder<AuthRevision>): void {
     this.#change(caller, { type: 'user-delete', user }, respond)
   }
 
   userGrantRole(
     request: { readonly user: string; readonly role: string },
     caller: Caller | undefined,
-    respond: Responder<Revision>,
+    respond: Responder<AuthRevision>,
   ): void {
     this.#change(caller, { type: 'user-grant-role', ...request }, respond)
   }
@@ -264,16 +264,16 @@ export class AuthOperations {
   userRevokeRole(
     request: { readonly user: string; readonly role: string },
     caller: Caller | undefined,
-    respond: Responder<Revision>,
+    respond: Responder<AuthRevision>,
   ): void {
     this.#change(caller, { type: 'user-revoke-role', ...request }, respond)
   }
 
-  roleAdd(role: string, caller: Caller | undefined, respond: Responder<Revision>): void {
+  roleAdd(role: string, caller: Caller | undefined, respond: Responder<AuthRevision>): void {
     this.#change(caller, { type: 'role-add', role }, respond)
   }
 
-  roleDelete(role: string, caller: Caller | undefined, respond: Responder<Revision>): void {
+  roleDelete(role: string, caller: Caller | undefined, respond: Responder<AuthRevision>): void {
     this.#change(caller, { type: 'role-delete', role }, respond)
   }
 
@@ -281,7 +281,7 @@ export class AuthOperations {
   roleGrantPermission(
     request: { readonly role: string; readonly permission: Permission | undefined },
     caller: Caller | undefined,
-    respond: Responder<Revision>,
+    respond: Responder<AuthRevision>,
   ): void {
     const { role, permission } = request
     if (permission === undefined) {
@@ -294,14 +294,14 @@ export class AuthOperations {
   roleRevokePermission(
     request: { readonly role: string; readonly key: string; readonly rangeEnd: string },
     caller: Caller | undefined,
-    respond: Responder<Revision>,
+    respond: Responder<AuthRevision>,
   ): void {
     this.#change(caller, { type: 'role-revoke-permission', ...request }, respond)
   }
 
   // ── Queries ───────────────────────────────────────────────────────────────────────────────────────
 
-  #query<T>(respond: Responder<T & Revision>, read: () => T): void {
+  #query<T>(respond: Responder<T & AuthRevision>, read: () => T): void {
     this.#replica.read(false, respond, () => ({ revision: this.#state.mvcc.revision, ...read() }))
   }
 
@@ -315,7 +315,7 @@ export class AuthOperations {
 
   userList(
     caller: Caller | undefined,
-    respond: Responder<Revision & { readonly users: readonly string[] }>,
+    respond: Responder<AuthRevision & { readonly users: readonly string[] }>,
   ): void {
     this.#query(respond, () => {
       this.#state.auth.checkAdmin(caller)
@@ -325,7 +325,7 @@ export class AuthOperations {
 
   roleList(
     caller: Caller | undefined,
-    respond: Responder<Revision & { readonly roles: readonly string[] }>,
+    respond: Responder<AuthRevision & { readonly roles: readonly string[] }>,
   ): void {
     this.#query(respond, () => {
       this.#state.auth.checkAdmin(caller)
@@ -337,7 +337,7 @@ export class AuthOperations {
   userGet(
     user: string,
     caller: Caller | undefined,
-    respond: Responder<Revision & { readonly roles: readonly string[] }>,
+    respond: Responder<AuthRevision & { readonly roles: readonly string[] }>,
   ): void {
     this.#query(respond, () => {
       const { auth } = this.#state
@@ -352,7 +352,7 @@ export class AuthOperations {
   roleGet(
     role: string,
     caller: Caller | undefined,
-    respond: Responder<Revision & { readonly permissions: readonly Permission[] }>,
+    respond: Responder<AuthRevision & { readonly permissions: readonly Permission[] }>,
   ): void {
     this.#query(respond, () => {
       const { auth } = this.#state
@@ -369,7 +369,7 @@ export class AuthOperations {
   /** Errors: `auth-not-enabled`, `auth-failed` (for any bad credential), `too-many-requests`. */
   authenticate(
     request: { readonly user: string; readonly password: string },
-    respond: Responder<Revision & { readonly token: string }>,
+    respond: Responder<AuthRevision & { readonly token: string }>,
   ): void {
     this.#attempt(request, attemptsMax, respond)
   }
@@ -377,7 +377,7 @@ export class AuthOperations {
   #attempt(
     request: { readonly user: string; readonly password: string },
     attemptsLeft: number,
-    respond: Responder<Revision & { readonly token: string }>,
+    respond: Responder<AuthRevision & { readonly token: string }>,
   ): void {
     this.#replica.read<{ readonly hash: string; readonly authRevision: number }>(
       false,
@@ -408,7 +408,7 @@ export class AuthOperations {
   #again(
     request: { readonly user: string; readonly password: string },
     attemptsLeft: number,
-    respond: Responder<Revision & { readonly token: string }>,
+    respond: Responder<AuthRevision & { readonly token: string }>,
   ): void {
     if (attemptsLeft > 1) this.#attempt(request, attemptsLeft - 1, respond)
     else
@@ -420,7 +420,7 @@ export class AuthOperations {
   #issue(
     user: string,
     authRevision: number,
-    respond: Responder<Revision & { readonly token: string }>,
+    respond: Responder<AuthRevision & { readonly token: string }>,
     again: () => void,
   ): void {
     const tokenPrefix = newTokenPrefix({ bytes: (length) => this.#platform.crypto.randomBytes(length) })

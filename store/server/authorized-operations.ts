@@ -17,7 +17,7 @@ import type { Responder } from './responder.ts'
 import type { CompactionOperations } from './compaction.ts'
 import type { KeyValueOperations } from './key-values.ts'
 import type { LeaseOperations } from './leases.ts'
-import type { Replica } from './replica.ts'
+import type { LocalReplica } from './replica.ts'
 
 /** Operations whose permissions depend on the request. Auth and member operations do their own checks. */
 export interface ClientOperations {
@@ -44,7 +44,7 @@ interface Gate {
 
 export function authorizedOperations(
   operations: ClientOperations,
-  replica: Replica,
+  replica: LocalReplica,
   caller: Caller | undefined,
 ): ClientOperations {
   const gate = gateOf(replica, caller)
@@ -68,7 +68,7 @@ export function authorizedOperations(
   }
 }
 
-function gateOf(replica: Replica, caller: Caller | undefined): Gate {
+function gateOf(replica: LocalReplica, caller: Caller | undefined): Gate {
   const may: Gate['may'] = (respond, check) => {
     const refusal = replica.guard(() => check(replica.machine.state))
     if (refusal) respond(refusal)

@@ -25,7 +25,7 @@ import { requestFrameBytesMax } from '../native-protocol.ts'
 /** Allowance for gRPC overhead on top of the request size limit (etcd `grpcOverheadBytes`). */
 export const grpcOverheadBytes = 512 * 1024
 
-export interface Endpoint {
+export interface ClientListener {
   /** Port 0 picks a free port. */
   readonly address: Address
   /** A `TlsIdentity` requires client certificates signed by its CA. `undefined` disables TLS. */
@@ -36,8 +36,8 @@ export interface Endpoint {
 export interface ClientPortsOptions {
   readonly network: Network
   /** At least one. */
-  readonly clients: readonly Endpoint[]
-  readonly monitors: readonly Endpoint[]
+  readonly clients: readonly ClientListener[]
+  readonly monitors: readonly ClientListener[]
   readonly onFrames: (connection: FrameConnection) => void
   readonly grpc: GrpcHandler
   readonly observer?: GrpcObserver
@@ -62,13 +62,13 @@ export interface ClientPorts {
   close(): Promise<void>
 }
 
-function serverTls(tls: Endpoint['tls']): ServerTls | undefined {
+function serverTls(tls: ClientListener['tls']): ServerTls | undefined {
   return tls === undefined || 'clientCertificates' in tls ? tls : asServerTls(tls, 'required')
 }
 
 /** As in etcd, an address that is listed with and without TLS serves both. */
-function onePerAddress(endpoints: readonly Endpoint[]): Iterable<Endpoint> {
-  const merged = new Map<string | number, Endpoint>()
+function onePerAddress(endpoints: readonly ClientListener[]): Iterable<ClientListener> {
+  const merged = new Map<string | number, ClientListener>()
   for (const [index, { address, tls }] of endpoints.entries()) {
     const key = address.port === 0 ? index : formatAddress(address)
     const known = merged.get(key)
@@ -85,7 +85,7 @@ export async function openClientPorts(options: ClientPortsOptions): Promise<Clie
     await Promise.all(listeners.map((listener) => listener.close()))
   }
   const { messageBytesMax, observer } = options
-  const listen = async (endpoint: Endpoint, served: Served) => {
+  const listen = async (endpoint: ClientListener, served: Served) => {
     const limits = { frameBytesMax: requestFrameBytesMax, messageBytesMax }
     listeners.push(
       await network.listenClients({ ...endpoint, tls: serverTls(endpoint.tls), ...limits, ...served }),

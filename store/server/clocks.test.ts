@@ -1,7 +1,7 @@
 /** Tests that the store ignores wall-clock jumps and tolerates process stalls. */
 import t from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
-import { bytes, ClusterFixture, putOf } from '../cluster.fixture.ts'
+import { utf8Bytes, ClusterFixture, putTransaction } from '../cluster.fixture.ts'
 import type { LeaseGranted } from './leases.ts'
 
 // Cluster simulations can be slow on a busy machine.
@@ -22,14 +22,14 @@ void t.test('a wall-clock jump of years does not affect leases, leadership or wr
   await cluster.start()
   const client = cluster.client()
   const lease = await cluster.settle(client.leaseGrant(8))
-  await cluster.settle(client.txn(putOf('leased', '1', { lease })))
+  await cluster.settle(client.txn(putTransaction('leased', '1', { lease })))
   const leader = await cluster.waitForLeader()
   const grantedAtMs = cluster.world.nowMs
-  const exists = async () => (await cluster.settle(client.range({ key: bytes('leased') }))).count === 1
+  const exists = async () => (await cluster.settle(client.range({ key: utf8Bytes('leased') }))).count === 1
   for (const [round, jumpMs] of [yearMs, -yearMs, 0, -2 * yearMs, 5 * yearMs].entries()) {
     for (const [i, { name }] of cluster.members.entries()) offsetsMs.set(name, jumpMs * (1 - i))
     await cluster.world.run(1000)
-    await cluster.settle(client.txn(putOf('written', `${round}`)))
+    await cluster.settle(client.txn(putTransaction('written', `${round}`)))
     t.ok(
       await exists(),
       `${cluster.world.nowMs - grantedAtMs} ms after the grant, with a jump of ${jumpMs} ms`,
@@ -46,7 +46,7 @@ void t.test('a leader that stalls for ten seconds becomes a follower without exp
   await cluster.start()
   const client = cluster.client()
   const lease = await cluster.settle(client.leaseGrant(12))
-  await cluster.settle(client.txn(putOf('leased', '1', { lease })))
+  await cluster.settle(client.txn(putTransaction('leased', '1', { lease })))
   const stalled = await cluster.waitForLeader()
   const others = cluster.members.filter((member) => member !== stalled)
   cluster.world.pause(stalled.process)
@@ -60,7 +60,7 @@ void t.test('a leader that stalls for ten seconds becomes a follower without exp
   await cluster.world.run(4000)
   t.equal(stalled.member?.status().role, 'follower')
   const elsewhere = cluster.client('reader', [stalled.name])
-  const { count } = await cluster.settle(elsewhere.range({ key: bytes('leased') }))
+  const { count } = await cluster.settle(elsewhere.range({ key: utf8Bytes('leased') }))
   t.equal(count, 1, 'fourteen seconds after the grant, four after the renewal')
   t.same(cluster.world.violations, [])
 })
@@ -77,7 +77,7 @@ void t.test(
     )
     const { service } = defined(away.member, 'member').inspect
     const client = cluster.client()
-    const exists = async () => (await cluster.settle(client.range({ key: bytes('leased') }))).count === 1
+    const exists = async () => (await cluster.settle(client.range({ key: utf8Bytes('leased') }))).count === 1
     const until = (ms: number) => cluster.world.run(ms - cluster.world.nowMs)
     await cluster.world.run(60_000)
 
@@ -89,7 +89,7 @@ void t.test(
         ),
       ),
     )
-    await cluster.settle(client.txn(putOf('leased', '1', { lease: lease.id })))
+    await cluster.settle(client.txn(putTransaction('leased', '1', { lease: lease.id })))
     await until(grantedAtMs + 4950)
     t.ok(await exists(), '5 s after the grant')
 
@@ -108,13 +108,13 @@ void t.test('members resume normally after all stall at once', async (t) => {
   const cluster = new ClusterFixture({ seed: 33n })
   await cluster.start()
   const client = cluster.client()
-  await cluster.settle(client.txn(putOf('a', '1')))
+  await cluster.settle(client.txn(putTransaction('a', '1')))
   for (const { process } of cluster.members) cluster.world.pause(process)
   await cluster.world.run(60_000)
   for (const { process } of cluster.members) cluster.world.resume(process)
   await cluster.world.run(1500)
   const later = cluster.client('later')
-  await cluster.settle(later.txn(putOf('b', '2')))
-  t.equal((await cluster.settle(later.range({ key: bytes('a') }))).count, 1)
+  await cluster.settle(later.txn(putTransaction('b', '2')))
+  t.equal((await cluster.settle(later.range({ key: utf8Bytes('a') }))).count, 1)
   t.same(cluster.world.violations, [])
 })

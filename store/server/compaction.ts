@@ -7,7 +7,7 @@ import { type AutoCompaction, AutoCompactor } from '../compaction/auto-compactio
 import { type CollectorState, GarbageCollector } from '../compaction/collector.ts'
 import { type Defragmented, Defragmenter } from '../compaction/defragmenter.ts'
 import { type Responder, mapResponse } from './responder.ts'
-import type { Replica } from './replica.ts'
+import type { LocalReplica } from './replica.ts'
 
 export interface CompactRequest {
   readonly revision: number
@@ -37,7 +37,7 @@ type CompactionPlatform = Pick<Platform, 'clock' | 'log' | 'fatal'>
 
 export class CompactionOperations {
   readonly #platform: CompactionPlatform
-  readonly #replica: Replica
+  readonly #replica: LocalReplica
   readonly #collector: GarbageCollector
   readonly #defragmenter: Defragmenter
   readonly #autoCompactor: AutoCompactor | undefined
@@ -45,7 +45,11 @@ export class CompactionOperations {
   #timer: Timer | undefined
   #compactRevision = 0
 
-  constructor(platform: CompactionPlatform, replica: Replica, autoCompaction: AutoCompaction | undefined) {
+  constructor(
+    platform: CompactionPlatform,
+    replica: LocalReplica,
+    autoCompaction: AutoCompaction | undefined,
+  ) {
     const { clock, log } = platform
     const { machine } = replica
     this.#platform = platform

@@ -5,7 +5,7 @@ import { entryBytesMax, type RaftTuning } from '../../raft/index.ts'
 import type { BackendHost } from '../backend/backend.ts'
 import type { AutoCompaction } from '../compaction/auto-compaction.ts'
 import { defaultTxnLimits, requestBytesMax } from '../txn/validate.ts'
-import type { Endpoint } from './client-ports.ts'
+import type { ClientListener } from './client-ports.ts'
 import type { KeyValueLimits } from './key-values.ts'
 import type { ReplicaLimits } from './replica.ts'
 import type { SpaceLimits } from './space.ts'
@@ -25,12 +25,12 @@ export interface StoreMemberConfig {
   /** URLs shown in the member list. Derived by default from `advertiseClient` and `initialCluster`. */
   readonly advertiseClientUrls?: readonly string[]
   readonly advertisePeerUrls?: readonly string[]
-  /** TLS settings for clients; see `Endpoint.tls`. `undefined` disables TLS. */
-  readonly tls: Endpoint['tls']
+  /** TLS settings for clients; see `ClientListener.tls`. `undefined` disables TLS. */
+  readonly tls: ClientListener['tls']
   /** Additional client endpoints. */
-  readonly alsoListen?: readonly Endpoint[]
+  readonly alsoListen?: readonly ClientListener[]
   /** Endpoints that serve only health and metrics. */
-  readonly listenMetrics?: readonly Endpoint[]
+  readonly listenMetrics?: readonly ClientListener[]
   /** Mutual TLS between members. `undefined` disables TLS. */
   readonly peerTls: TlsIdentity | undefined
   /** `level` for LevelDB, or a custom host that outlives the member, as in the simulation. */
@@ -72,7 +72,7 @@ export interface ServiceLimits extends ReplicaLimits, SpaceLimits, KeyValueLimit
   readonly leaseTtlSecondsMin: number
 }
 
-export const defaultLimits: ServiceLimits = {
+export const defaultServiceLimits: ServiceLimits = {
   proposalsMax: 10_000,
   proposalBytesMax: 64 * 1024 * 1024,
   backendBytesMax: 64 * 1024 * 1024,
@@ -87,13 +87,13 @@ export const defaultLimits: ServiceLimits = {
   requestBytesMax,
 }
 
-const proposalsMax = tunable('pending proposals', defaultLimits.proposalsMax, [4])
-const pageKeysMax = tunable('page keys', defaultLimits.pageKeysMax, [1, 3])
-const pageBytesMax = tunable('page bytes', defaultLimits.pageBytesMax, [150])
+const proposalsMax = tunable('pending proposals', defaultServiceLimits.proposalsMax, [4])
+const pageKeysMax = tunable('page keys', defaultServiceLimits.pageKeysMax, [1, 3])
+const pageBytesMax = tunable('page bytes', defaultServiceLimits.pageBytesMax, [150])
 
 /** A request must outlive an election. Source: etcd `ReqTimeout`. */
 function requestTimeoutOf({ raftTuning }: StoreMemberConfig): number {
-  return Math.max(defaultLimits.requestTimeoutMs, 5_000 + 2 * (raftTuning?.electionTimeoutMs ?? 0))
+  return Math.max(defaultServiceLimits.requestTimeoutMs, 5_000 + 2 * (raftTuning?.electionTimeoutMs ?? 0))
 }
 
 /** Sets Raft's read and forwarding timeouts to expire before the request timeout. */
@@ -102,18 +102,21 @@ export function tuningOf(config: StoreMemberConfig): RaftTuningOptions {
   return { readTimeoutMs: timeoutMs, forwardTimeoutMs: timeoutMs, ...config.raftTuning }
 }
 
-export function limitsOf(config: StoreMemberConfig): ServiceLimits {
+export function serviceLimitsOf(config: StoreMemberConfig): ServiceLimits {
   const electionMs = config.raftTuning?.electionTimeoutMs ?? 0
   return {
-    ...defaultLimits,
+    ...defaultServiceLimits,
     proposalsMax: proposalsMax(),
     pageKeysMax: pageKeysMax(),
     pageBytesMax: pageBytesMax(),
     requestTimeoutMs: tunable('request timeout ms', requestTimeoutOf(config), [150])(),
-    quotaBytes: config.quotaBackendBytes || defaultLimits.quotaBytes,
-    txnOperationsMax: config.maxTxnOps ?? defaultLimits.txnOperationsMax,
-    requestBytesMax: config.maxRequestBytes ?? defaultLimits.requestBytesMax,
+    quotaBytes: config.quotaBackendBytes || defaultServiceLimits.quotaBytes,
+    txnOperationsMax: config.maxTxnOps ?? defaultServiceLimits.txnOperationsMax,
+    requestBytesMax: config.maxRequestBytes ?? defaultServiceLimits.requestBytesMax,
     // A lease must outlive an election (etcd `minLeaseTTL`).
-    leaseTtlSecondsMin: Math.max(defaultLimits.leaseTtlSecondsMin, Math.ceil((1.5 * electionMs) / 1000)),
+    leaseTtlSecondsMin: Math.max(
+      defaultServiceLimits.leaseTtlSecondsMin,
+      Math.ceil((1.5 * electionMs) / 1000),
+    ),
   }
 }

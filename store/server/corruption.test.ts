@@ -1,6 +1,6 @@
 import t from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
-import { ClusterFixture, type FixtureMember, putOf } from '../cluster.fixture.ts'
+import { ClusterFixture, type FixtureMember, putTransaction } from '../cluster.fixture.ts'
 import { SpaceHash } from '../mvcc/space-hash.ts'
 import type { Responder } from './responder.ts'
 import { findDiverged } from './corruption.ts'
@@ -30,7 +30,7 @@ async function started(seed: bigint): Promise<{ cluster: ClusterFixture; followe
 }
 
 const put = (cluster: ClusterFixture, at: FixtureMember, key: string, value: string) =>
-  invoke(cluster, (respond) => serviceOf(at).kv.txn(putOf(key, value), respond))
+  invoke(cluster, (respond) => serviceOf(at).kv.txn(putTransaction(key, value), respond))
 
 /** Perturbs a member's hash, as if one of its records had diverged. */
 function corruptHash(at: FixtureMember): void {

@@ -14,10 +14,10 @@ import type { Clock } from '../../lib/platform/clock.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import type { MemberId } from '../../raft/types.ts'
 import { anyMember } from '../alarm/alarm-table.ts'
-import { digestOf } from '../machine/recent-digests.ts'
+import { stateDigestOf } from '../machine/recent-digests.ts'
 import type { HashOperations, KeySpaceHash } from './hashes.ts'
 import type { PeerCells, PeerRequests } from './peer-requests.ts'
-import type { Replica } from './replica.ts'
+import type { LocalReplica } from './replica.ts'
 
 const checkEveryMs = 60_000
 /** Delay before the second check that confirms a mismatch. */
@@ -66,7 +66,7 @@ export function findDiverged(
 }
 
 export class CorruptionCheck {
-  readonly #replica: Replica
+  readonly #replica: LocalReplica
   readonly #options: CorruptionOptions
   #dueMs: number
   #compactRevision = 0
@@ -74,7 +74,7 @@ export class CorruptionCheck {
   #isChecking = false
   #tickMs = 0
 
-  constructor(replica: Replica, options: CorruptionOptions) {
+  constructor(replica: LocalReplica, options: CorruptionOptions) {
     this.#replica = replica
     this.#options = options
     this.#dueMs = options.clock.monotonicMs() + checkEveryMs
@@ -156,7 +156,7 @@ export class CorruptionCheck {
     const { raft, machine } = this.#replica
     const peers = this.#peers()
     if (peers.length === 0) return done([])
-    const own = { id: raft.id, ...digestOf(machine.state) }
+    const own = { id: raft.id, ...stateDigestOf(machine.state) }
     const request = {
       name: 'hash-kv',
       cells: [own.revision, machine.state.index],

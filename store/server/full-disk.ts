@@ -10,7 +10,7 @@ import type { Log } from '../../lib/platform/log.ts'
 import { stretchMs } from '../../lib/platform/timeouts/slowdown.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { PeerRequests } from './peer-requests.ts'
-import type { Replica } from './replica.ts'
+import type { LocalReplica } from './replica.ts'
 
 const requestName = 'has-space'
 
@@ -21,11 +21,11 @@ export class FullDisk {
    */
   isDispensable: boolean | undefined
   readonly #log: Log
-  readonly #replica: Replica
+  readonly #replica: LocalReplica
   readonly #peers: PeerRequests
   #isAsking = false
 
-  constructor(log: Log, replica: Replica, peers: PeerRequests) {
+  constructor(log: Log, replica: LocalReplica, peers: PeerRequests) {
     this.#log = log
     this.#replica = replica
     this.#peers = peers

@@ -11,7 +11,7 @@ import { recordChecksum } from '../mvcc/record.ts'
 import { scrambled } from '../mvcc/space-hash.ts'
 import { checkRevision } from '../txn/read-range.ts'
 import type { Responder } from './responder.ts'
-import type { Replica } from './replica.ts'
+import type { LocalReplica } from './replica.ts'
 
 export interface KeySpaceHash {
   readonly hash: number
@@ -24,10 +24,10 @@ export interface KeySpaceHash {
 }
 
 export class HashOperations {
-  readonly #replica: Replica
+  readonly #replica: LocalReplica
   readonly #clock: Clock
 
-  constructor(replica: Replica, clock: Clock) {
+  constructor(replica: LocalReplica, clock: Clock) {
     this.#replica = replica
     this.#clock = clock
   }

@@ -11,10 +11,10 @@ import { toHex } from '../../lib/platform/encoding/hex.ts'
 import { openSealedJson, sealJson } from '../../lib/platform/encoding/sealed-json.ts'
 import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import { type MemberId, toMemberId } from '../../raft/types.ts'
-import { type MemberRecord, parseUrls } from '../members/actions.ts'
+import { type MemberRecord, parseUrlList } from '../members/actions.ts'
 import { parseList, parseText } from '../parse.ts'
 
-export interface Identity {
+export interface MemberIdentity {
   readonly format: 1
   readonly name: string
   readonly memberId: MemberId
@@ -65,7 +65,7 @@ export interface IdentityOptions {
 type IdentityPlatform = { readonly disk: Disk; readonly crypto: Crypto }
 
 /** Takes the directory's lock. @throws DataDirectoryError `unwritable`, `locked` */
-export function lockDirectory(disk: Disk, directory: string): { release(): void } {
+export function lockDataDirectory(disk: Disk, directory: string): { release(): void } {
   try {
     disk.makeDirectory(directory)
     return disk.lock(directory)
@@ -83,7 +83,10 @@ export function lockDirectory(disk: Disk, directory: string): { release(): void 
 }
 
 /** Returns undefined if there is no identity. @throws DataDirectoryError if it is another member's */
-export function findIdentity(platform: IdentityPlatform, options: IdentityOptions): Identity | undefined {
+export function findIdentity(
+  platform: IdentityPlatform,
+  options: IdentityOptions,
+): MemberIdentity | undefined {
   const { directory, name, clusterToken } = options
   const wanted = {
     memberId: memberIdOf(platform.crypto, options),
@@ -111,9 +114,9 @@ export function findIdentity(platform: IdentityPlatform, options: IdentityOption
 export function createIdentity(
   platform: IdentityPlatform,
   options: IdentityOptions & {
-    readonly joined?: Identity['joined'] & Pick<Identity, 'memberId' | 'clusterId'>
+    readonly joined?: MemberIdentity['joined'] & Pick<MemberIdentity, 'memberId' | 'clusterId'>
   },
-): Identity {
+): MemberIdentity {
   const { directory, name, clusterToken, joined } = options
   const clusterId = joined?.clusterId ?? clusterIdOf(platform.crypto, clusterToken)
   const memberId = joined?.memberId ?? memberIdOf(platform.crypto, { clusterToken, name })
@@ -132,12 +135,12 @@ export function createIdentity(
 }
 
 /** Writes the identity file. A restore does this last, so that an incomplete directory is rejected. */
-export function writeIdentity(disk: Disk, directory: string, identity: Identity): Identity {
+export function writeIdentity(disk: Disk, directory: string, identity: MemberIdentity): MemberIdentity {
   disk.replaceFile(`${directory}/identity`, sealJson(identity))
   return identity
 }
 
-function readIdentity(disk: Disk, directory: string): Identity | undefined {
+function readIdentity(disk: Disk, directory: string): MemberIdentity | undefined {
   const path = `${directory}/identity`
   const bytes = readIfPresent(disk, path)
   if (bytes === undefined) return undefined
@@ -152,7 +155,7 @@ function readIdentity(disk: Disk, directory: string): Identity | undefined {
   }
 }
 
-function parseIdentity(value: unknown): Identity {
+function parseIdentity(value: unknown): MemberIdentity {
   if (typeof value !== 'object' || value === null) throw new Error('not a JSON object')
   const fields: Record<string, unknown> = { ...value }
   const text = (field: string): string => {
@@ -170,7 +173,7 @@ function parseIdentity(value: unknown): Identity {
   }
 }
 
-function parseJoined(value: unknown): Pick<Identity, 'joined'> {
+function parseJoined(value: unknown): Pick<MemberIdentity, 'joined'> {
   if (value === undefined) return {}
   if (typeof value !== 'object' || value === null) throw new Error('joined is not an object')
   const { members, voters }: Record<string, unknown> = { ...value }
@@ -179,8 +182,8 @@ function parseJoined(value: unknown): Pick<Identity, 'joined'> {
     return {
       id: parseText(id, 'member id'),
       name: parseText(name, 'member name'),
-      peerUrls: parseUrls(peerUrls, 'peer URLs'),
-      clientUrls: parseUrls(clientUrls, 'client URLs'),
+      peerUrls: parseUrlList(peerUrls, 'peer URLs'),
+      clientUrls: parseUrlList(clientUrls, 'client URLs'),
     }
   })
   const ids = parseList(voters, 'voters').map((id) => toMemberId(parseText(id, 'voter')))

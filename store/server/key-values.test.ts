@@ -2,12 +2,12 @@ import t from 'tap'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { MemoryBackendHost } from '../backend/memory/memory-backend.ts'
 import type { TxnRequest } from '../client/store-client.ts'
-import { bytes, deleteOf, putOf } from '../cluster.fixture.ts'
+import { utf8Bytes, deleteOf, putTransaction } from '../cluster.fixture.ts'
 import { Real } from '../mvcc/real.fixture.ts'
 import type { Responder } from './responder.ts'
-import { defaultLimits } from './config.ts'
+import { defaultServiceLimits } from './config.ts'
 import { type KeyValueReplica, KeyValueOperations, type RangeOutcome } from './key-values.ts'
-import { Space } from './space.ts'
+import { StorageQuota } from './space.ts'
 
 /** Builds the KV operations on a key space that the test modifies directly. Reads never wait. */
 async function fixture() {
@@ -38,11 +38,11 @@ async function fixture() {
       }
     },
   }
-  const limits = { ...defaultLimits, pageKeysMax: 10, txnOperationsMax: 2 }
+  const limits = { ...defaultServiceLimits, pageKeysMax: 10, txnOperationsMax: 2 }
   const operations = new KeyValueOperations(replica, {
     bulkWork: { add: () => {} },
     clock,
-    space: new Space(machine, limits, 'm1', { isDispensable: undefined }),
+    space: new StorageQuota(machine, limits, 'm1', { isDispensable: undefined }),
     alarms: { raiseNoSpace: (done) => done() },
     limits,
   })
@@ -50,11 +50,11 @@ async function fixture() {
 }
 
 type Result = Parameters<Responder<RangeOutcome>>[0]
-const all = { key: bytes('k'), rangeEnd: bytes('l'), isWhole: true }
+const all = { key: utf8Bytes('k'), rangeEnd: utf8Bytes('l'), isWhole: true }
 
 void t.test('an unpaginated range is read in pages at one revision despite concurrent writes', async (t) => {
   const { world, real, operations } = await fixture()
-  for (let i = 0; i < 35; i += 1) real.txn(putOf(`k${String(i).padStart(2, '0')}`, 'v'))
+  for (let i = 0; i < 35; i += 1) real.txn(putTransaction(`k${String(i).padStart(2, '0')}`, 'v'))
   let found: Result | undefined
   operations.range(all, (result) => {
     found = result
@@ -72,7 +72,7 @@ void t.test('an unpaginated range is read in pages at one revision despite concu
 
 void t.test('an unpaginated range ends when its client cancels it', async (t) => {
   const { world, real, operations } = await fixture()
-  for (let i = 0; i < 35; i += 1) real.txn(putOf(`k${i}`, 'v'))
+  for (let i = 0; i < 35; i += 1) real.txn(putTransaction(`k${i}`, 'v'))
   const request = { ...all, isCancelled: false }
   const results: Result[] = []
   operations.range(request, (result) => results.push(result))
@@ -85,7 +85,7 @@ void t.test(
   'a concurrent compaction restarts a read of the current revision and fails a historical one',
   async (t) => {
     const { world, real, operations } = await fixture()
-    for (let i = 0; i < 35; i += 1) real.txn(putOf(`k${String(i).padStart(2, '0')}`, 'v'))
+    for (let i = 0; i < 35; i += 1) real.txn(putTransaction(`k${String(i).padStart(2, '0')}`, 'v'))
     const found: Result[] = []
     operations.range(all, (result) => found.push(result))
     operations.range({ ...all, revision: 36 }, (result) => found.push(result))
@@ -108,7 +108,7 @@ void t.test('a lower operation limit is enforced, including in nested transactio
   })
   const responses: unknown[] = []
   const empty = { compare: [], success: [], failure: [] }
-  for (const request of [nest(putOf('a', '1')), nest(nest(putOf('a', '2'))), nest(empty)])
+  for (const request of [nest(putTransaction('a', '1')), nest(nest(putTransaction('a', '2'))), nest(empty)])
     operations.txn(request, (result) => responses.push(result))
   t.match(responses, [
     { revision: 2, succeeded: true },

@@ -13,14 +13,21 @@ import { fromKeyText } from '../mvcc/key.ts'
 import type { Mvcc, RangeResult } from '../mvcc/mvcc.ts'
 import { recordKeyText } from '../mvcc/record.ts'
 import { checkTxnReads, isLongScan } from '../txn/read-cost.ts'
-import { arrangeRange, checkRevision, plainOf, readRange } from '../txn/read-range.ts'
+import { arrangeRange, checkRevision, pageRequestOf, readRange } from '../txn/read-range.ts'
 import { readTxn, type TxnOutcome } from '../txn/txn.ts'
 import { encodeTxn, isSortedOrFiltered, type PagedRange } from '../txn/txn-codec.ts'
-import { checkRange, checkRequestSize, checkTxn, hasPut, isReadOnly, txnLimitsOf } from '../txn/validate.ts'
+import {
+  checkRangeRequest,
+  checkRequestSize,
+  checkTxn,
+  hasPut,
+  isReadOnly,
+  txnLimitsOf,
+} from '../txn/validate.ts'
 import type { AlarmOperations } from './alarms.ts'
 import type { Responder, NotLeader } from './responder.ts'
 import type { ReplicaWith } from './replica.ts'
-import type { Space } from './space.ts'
+import type { StorageQuota } from './space.ts'
 
 export type RangeOutcome = RangeResult & { readonly revision: number }
 
@@ -59,7 +66,7 @@ export type KeyValueReplica = ReplicaWith<'propose' | 'read' | 'continueRead' | 
 interface KeyValueOptions {
   readonly clock: Clock
   readonly bulkWork: RaftNode['bulkWork']
-  readonly space: Space
+  readonly space: StorageQuota
   readonly alarms: Pick<AlarmOperations, 'raiseNoSpace'>
   readonly limits: KeyValueLimits
 }
@@ -68,7 +75,7 @@ export class KeyValueOperations {
   readonly #replica: KeyValueReplica
   readonly #clock: Clock
   readonly #bulkWork: RaftNode['bulkWork']
-  readonly #space: Space
+  readonly #space: StorageQuota
   readonly #alarms: KeyValueOptions['alarms']
   readonly #limits: KeyValueLimits
 
@@ -92,7 +99,7 @@ export class KeyValueOperations {
     this.#replica.read(
       isSerializable,
       (page) => this.#collectPages(whole, page),
-      () => this.#page(plainOf(request)),
+      () => this.#page(pageRequestOf(request)),
     )
   }
 
@@ -100,7 +107,7 @@ export class KeyValueOperations {
   #page(request: PagedRange): RangeOutcome {
     const { mvcc } = this.#replica.machine.state
     const { pageKeysMax, pageBytesMax } = this.#limits
-    checkRange(request)
+    checkRangeRequest(request)
     checkRevision(mvcc, request.revision ?? 0)
     const limit = Math.min(request.limit || pageKeysMax, pageKeysMax)
     const page = readRange(mvcc, { ...request, limit }, pageBytesMax)
@@ -111,7 +118,7 @@ export class KeyValueOperations {
   #collectPages(whole: Whole, page: Parameters<Responder<RangeOutcome>>[0]): void {
     const { request, records } = whole
     if (page instanceof Error) {
-      this.#overtaken(whole, page)
+      this.#restartIfCompacted(whole, page)
       return
     }
     whole.first ??= page
@@ -139,7 +146,7 @@ export class KeyValueOperations {
     const key = fromKeyText(`${recordKeyText(last)}\0`)
     const revision = request.revision || (first?.revision ?? 0)
     const left = isSortedOrFiltered(request) || !request.limit ? 0 : request.limit - records.length
-    const page = { ...plainOf(request), key, revision, limit: left, skipsCount: true }
+    const page = { ...pageRequestOf(request), key, revision, limit: left, skipsCount: true }
     this.#replica.continueRead(
       (result) => this.#collectPages(whole, result),
       () => this.#page(page),
@@ -147,7 +154,7 @@ export class KeyValueOperations {
   }
 
   /** Restarts a read of the current revision if that revision was compacted between pages. */
-  #overtaken(whole: Whole, error: StoreError | NotLeader): void {
+  #restartIfCompacted(whole: Whole, error: StoreError | NotLeader): void {
     const { request, first, restarts } = whole
     const mayRestart = first !== undefined && !request.revision && error.code === 'compacted'
     if (!mayRestart || restarts >= restartsMax) {
@@ -164,7 +171,7 @@ export class KeyValueOperations {
     this.#replica.read(
       true,
       (page) => this.#collectPages(fresh, page),
-      () => this.#page(plainOf(request)),
+      () => this.#page(pageRequestOf(request)),
     )
   }
 

@@ -14,7 +14,7 @@ import { commandAs } from '../machine/command.ts'
 import { fromKeyText } from '../mvcc/key.ts'
 import { isLeaseId } from '../parse.ts'
 import { type Responder, mapResponse } from './responder.ts'
-import type { Replica } from './replica.ts'
+import type { LocalReplica } from './replica.ts'
 import type { LeaseRenewed, StalledRenewals } from './stalled-renewals.ts'
 
 /** etcd's `MaxLeaseTTL`. */
@@ -58,13 +58,13 @@ export interface LeaseOptions {
 export class LeaseOperations {
   /** Called on the leader when a lease may have expired, so that the owner calls `tick` at once. */
   onDue: () => void = () => {}
-  readonly #replica: Replica
+  readonly #replica: LocalReplica
   readonly #options: LeaseOptions
   /** True if the last tick proposed expiries, which may still be in flight. */
   #isExpiring = false
   #expiryTimer: { readonly dueMs: number; readonly timer: Timer } | undefined
 
-  constructor(replica: Replica, options: LeaseOptions) {
+  constructor(replica: LocalReplica, options: LeaseOptions) {
     this.#replica = replica
     this.#options = options
   }

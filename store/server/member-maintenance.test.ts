@@ -1,8 +1,8 @@
 import t from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
 import { silentLog } from '../../lib/platform/log.ts'
-import { RangeRequest, RangeResponse } from '../etcd-protocol/kv.ts'
-import { bytes, EtcdWorld, text } from './etcd/etcd-world.fixture.ts'
+import { EtcdRangeRequest, EtcdRangeResponse } from '../etcd-protocol/kv.ts'
+import { bytesOfText, EtcdWorld, textOfBytes } from './etcd/etcd-world.fixture.ts'
 
 void t.test('a member logs that it is ready once, and not before it has a quorum', async (t) => {
   const ready: string[] = []
@@ -43,10 +43,10 @@ void t.test(
       connectTimeoutMs: 1000,
       messageBytesMax: 1000,
     })
-    const request = RangeRequest.encode({ key: bytes('foo'), serializable: true })
-    const { kvs } = RangeResponse.decode(
+    const request = EtcdRangeRequest.encode({ key: bytesOfText('foo'), serializable: true })
+    const { kvs } = EtcdRangeResponse.decode(
       await cluster.settle(channel.unary('/etcdserverpb.KV/Range', request)),
     )
-    t.equal(text(kvs[0]?.value), 'bar2')
+    t.equal(textOfBytes(kvs[0]?.value), 'bar2')
   },
 )

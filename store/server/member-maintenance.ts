@@ -9,11 +9,11 @@ import { levelOfRelease, levelToRaise } from '../machine/cluster-level.ts'
 import type { MemberRecord } from '../members/actions.ts'
 import { promotionBlocker } from '../members/rules.ts'
 import type { MemberOperations } from './member-operations.ts'
-import type { Replica } from './replica.ts'
+import type { LocalReplica } from './replica.ts'
 
 export interface MemberMaintenanceOptions {
   readonly operations: MemberOperations
-  readonly replica: Replica
+  readonly replica: LocalReplica
   /** The members from the startup configuration. */
   readonly initial: readonly MemberRecord[]
   readonly self: MemberRecord

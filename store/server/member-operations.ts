@@ -36,7 +36,7 @@ import {
 import { parseBytes } from '../parse.ts'
 import { type Responder, type Applied, NotLeader } from './responder.ts'
 import type { PeerRequests } from './peer-requests.ts'
-import type { Replica } from './replica.ts'
+import type { LocalReplica } from './replica.ts'
 
 /** Retry interval for a request that cannot be proposed yet. */
 const retryMs = 50
@@ -56,12 +56,12 @@ type Done = (response: MembershipResponse) => void
 export class MemberOperations {
   readonly #clock: Clock
   readonly #random: Random
-  readonly #replica: Replica
+  readonly #replica: LocalReplica
   readonly #options: MemberOptions
 
   constructor(
     platform: { readonly clock: Clock; readonly random: Random },
-    replica: Replica,
+    replica: LocalReplica,
     options: MemberOptions,
   ) {
     this.#clock = platform.clock
@@ -69,7 +69,7 @@ export class MemberOperations {
     this.#replica = replica
     this.#options = options
     options.peerRequests.handle(peerRequestName, ([cell], respond) => {
-      const request = parsed(() => decodeRequest(parseBytes(cell, 'membership request')))
+      const request = resultOrErrorOf(() => decodeRequest(parseBytes(cell, 'membership request')))
       if (request instanceof StoreError) respond([encodeResponse(request)])
       else this.#handleOnLeader(request, (result) => respond([encodeResponse(result)]))
     })
@@ -175,7 +175,7 @@ export class MemberOperations {
       peerRequests.requestPeer({ to: leaderId, name: peerRequestName, cells, timeoutMs }, (responded) => {
         done(
           responded
-            ? parsed(() => decodeResponse(parseBytes(responded[0], 'response')))
+            ? resultOrErrorOf(() => decodeResponse(parseBytes(responded[0], 'response')))
             : noResponseError(leaderId),
         )
       })
@@ -353,14 +353,14 @@ function unknownRecord(id: string): MemberRecord {
 }
 
 function refusal(check: () => void): StoreError | undefined {
-  return parsed(() => {
+  return resultOrErrorOf(() => {
     check()
     return undefined
   })
 }
 
 /** Returns the result of `run`, or the StoreError that it throws. */
-function parsed<T>(run: () => T): T | StoreError {
+function resultOrErrorOf<T>(run: () => T): T | StoreError {
   try {
     return run()
   } catch (error) {

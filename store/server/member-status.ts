@@ -2,10 +2,10 @@
 import { formatTime } from '../../lib/platform/clock.ts'
 import { version } from '../../lib/platform/version.ts'
 import type { MemberStatus } from '../client/store-client.ts'
-import type { Replica } from './replica.ts'
+import type { LocalReplica } from './replica.ts'
 
 export interface StatusSource {
-  readonly replica: Replica
+  readonly replica: LocalReplica
   readonly name: string
   /** Zero or negative if there is no quota. */
   readonly quotaBytes: number

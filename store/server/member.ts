@@ -25,7 +25,7 @@ import { type StoreMemberConfig, tuningOf } from './config.ts'
 import { createEtcdApi, type EtcdApi } from './etcd/index.ts'
 import { createGrpcMetrics } from './http/grpc-metrics.ts'
 import { createHttpApi } from './http/index.ts'
-import { type Identity, lockDirectory } from './identity.ts'
+import { type MemberIdentity, lockDataDirectory } from './identity.ts'
 import { MemberMaintenance } from './member-maintenance.ts'
 import {
   initialRecords,
@@ -37,7 +37,7 @@ import {
 import { createCommitMetric } from './metrics.ts'
 import { createNativeServer, type NativeServer } from './native/native-server.ts'
 import { newClusterOptions } from './new-cluster.ts'
-import { createService, type ServiceParts, type StoreService } from './service.ts'
+import { createStoreService, type ServiceParts, type StoreService } from './service.ts'
 import { StartupGate } from './startup-gate.ts'
 
 export interface StoreMember extends Component {
@@ -85,7 +85,7 @@ export async function startStoreMember(host: Platform, config: StoreMemberConfig
   const platform = withLivenessClock(host)
   const undo: Undo = []
   try {
-    const lock = lockDirectory(platform.disk, config.dataDir)
+    const lock = lockDataDirectory(platform.disk, config.dataDir)
     undo.push(() => lock.release())
     return await serve(platform, config, { ...(await recover(platform, config, undo)), lock }, undo)
   } catch (error) {
@@ -98,7 +98,7 @@ export async function startStoreMember(host: Platform, config: StoreMemberConfig
 type Undo = (() => Promise<void> | void)[]
 
 interface Recovered extends ServiceParts {
-  readonly identity: Identity
+  readonly identity: MemberIdentity
 }
 
 /** Opens the data directory without starting anything. */
@@ -138,7 +138,7 @@ async function serve(
   const { identity, initial, machine, raft, lock } = recovered
   const { clusterId, memberId: id } = identity
   const { clock } = platform
-  const service = createService(platform, config, recovered)
+  const service = createStoreService(platform, config, recovered)
   undo.push(() => service.close())
   const observer = createGrpcMetrics(platform.metrics, clock)
   const server = createNativeServer({
@@ -270,7 +270,7 @@ function openPorts(parts: {
 /** Returns the record that this member publishes about itself. */
 function selfOf(
   config: StoreMemberConfig,
-  at: { readonly identity: Identity; readonly client: Address },
+  at: { readonly identity: MemberIdentity; readonly client: Address },
 ): MemberRecord {
   const url = (address: Address, tls: unknown) => formatUrl({ address, isTls: tls !== undefined })
   return {

@@ -16,7 +16,7 @@ import {
   createIdentity,
   defaultClusterToken,
   findIdentity,
-  type Identity,
+  type MemberIdentity,
   memberIdOf,
 } from './identity.ts'
 
@@ -34,7 +34,7 @@ export interface MembershipConfig {
  * Returns the identity in the data directory. For an empty directory, derives it from the flags or, when
  * joining, fetches it from the cluster. @throws DataDirectoryError, JoinError
  */
-export async function resolveIdentity(platform: Platform, config: MembershipConfig): Promise<Identity> {
+export async function resolveIdentity(platform: Platform, config: MembershipConfig): Promise<MemberIdentity> {
   const { dataDir: directory, name, initialClusterToken: clusterToken } = config
   const options = { directory, name, clusterToken }
   const found = findIdentity(platform, options)
@@ -65,7 +65,7 @@ export function peerAddressOf({ name, initialCluster, listenPeer }: MembershipCo
 /** Returns the members known before the log publishes them. Members that have not started have no name. */
 export function initialRecords(
   platform: Pick<Platform, 'crypto'>,
-  { config, identity }: { readonly config: MembershipConfig; readonly identity: Identity },
+  { config, identity }: { readonly config: MembershipConfig; readonly identity: MemberIdentity },
 ): readonly MemberRecord[] {
   const { initialClusterToken: clusterToken, peerTls } = config
   const urlOf = (address: Address): string => formatUrl({ address, isTls: peerTls !== undefined })
@@ -88,7 +88,7 @@ export function initialRecords(
 
 /** Returns the initial members and voters for Raft. */
 export function raftMembers(
-  identity: Identity,
+  identity: MemberIdentity,
   records: readonly MemberRecord[],
 ): { readonly members: readonly RaftMember[]; readonly initialVoters?: readonly MemberId[] } {
   const members = records
@@ -103,7 +103,7 @@ export function raftMembers(
 /** Builds the discovery response for a joining member from the locally applied state. */
 export function discoveryResponse(parts: {
   readonly machine: Pick<StoreMachine, 'state'>
-  readonly identity: Identity
+  readonly identity: MemberIdentity
   readonly initial: readonly MemberRecord[]
 }): Uint8Array {
   const { machine, identity, initial } = parts

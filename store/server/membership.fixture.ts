@@ -2,12 +2,12 @@
 import { defined } from '../../lib/platform/assert.ts'
 import { type StoreClient, StoreError } from '../client/index.ts'
 import {
-  bytes,
+  utf8Bytes,
   ClusterFixture,
   type FixtureMember,
   type FixtureOptions,
-  putOf,
-  text,
+  putTransaction,
+  utf8Text,
 } from '../cluster.fixture.ts'
 import type { MemberInfo, MembershipChange } from '../members/member-info.ts'
 import type { Responder } from './responder.ts'
@@ -103,7 +103,7 @@ export class MembershipWorld {
   }
 
   async put(key: string, value: string): Promise<void> {
-    await this.cluster.settle(this.#client.txn(putOf(key, value)))
+    await this.cluster.settle(this.#client.txn(putTransaction(key, value)))
   }
 
   /** Adds a learner and promotes it once it has caught up. */
@@ -216,7 +216,7 @@ export class MembershipWorld {
       i += 1
       const key = `load${i % 50}`
       try {
-        await this.#client.txn(putOf(key, String(i)))
+        await this.#client.txn(putTransaction(key, String(i)))
         this.#acknowledged.set(key, String(i))
       } catch (error) {
         if (!(error instanceof StoreError)) throw error
@@ -236,9 +236,9 @@ export class MembershipWorld {
   async endLoad(t: Asserts): Promise<void> {
     await this.pauseLoad()
     const found = await this.cluster.settle(
-      this.#client.range({ key: bytes('load'), rangeEnd: bytes('loae') }),
+      this.#client.range({ key: utf8Bytes('load'), rangeEnd: utf8Bytes('loae') }),
     )
-    const values = new Map(found.kvs.map((kv) => [text(kv.key), text(kv.value)]))
+    const values = new Map(found.kvs.map((kv) => [utf8Text(kv.key), utf8Text(kv.value)]))
     const lost = [...this.#acknowledged].filter(([key, value]) => values.get(key) !== value)
     t.same(lost, [], 'no acknowledged write is lost')
     t.ok(found.revision > 200, `${found.revision} revisions`)

@@ -1,8 +1,15 @@
 import t from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
 import type { StoreError } from '../client/index.ts'
-import { bytes, ClusterFixture, deleteOf, type FixtureMember, putOf, text } from '../cluster.fixture.ts'
-import { toKeyValue } from '../mvcc/record.ts'
+import {
+  utf8Bytes,
+  ClusterFixture,
+  deleteOf,
+  type FixtureMember,
+  putTransaction,
+  utf8Text,
+} from '../cluster.fixture.ts'
+import { decodeKeyValue } from '../mvcc/record.ts'
 import type { Responder, NotLeader } from './responder.ts'
 import type { RangeOutcome } from './key-values.ts'
 import type { StoreService } from './service.ts'
@@ -37,7 +44,11 @@ void t.test(
     const cluster = new ClusterFixture({ seed: 31n })
     await Promise.all(cluster.members.slice(0, 2).map((member) => cluster.startMember(member)))
     const first = serviceOf(cluster.members[0])
-    const nested = { compare: [], success: [{ type: 'txn' as const, request: putOf('a', '1') }], failure: [] }
+    const nested = {
+      compare: [],
+      success: [{ type: 'txn' as const, request: putTransaction('a', '1') }],
+      failure: [],
+    }
     t.equal(first.status().level, 2)
     t.match(await invoke(cluster, (respond) => first.auth.roleAdd('reader', undefined, respond)), {
       revision: 1,
@@ -64,12 +75,12 @@ void t.test('any member grants a lease with the requested id and TTL', async (t)
     { id: /^[0-7][0-9a-f]{15}$/, ttlSeconds: 2 },
     'a short TTL is raised to two seconds',
   )
-  const key = putOf('a', '1', { lease: id })
+  const key = putTransaction('a', '1', { lease: id })
   await invoke(cluster, (respond) => follower.kv.txn(key, respond))
   t.match(await invoke(cluster, (respond) => follower.leases.timeToLive({ id, withKeys: true }, respond)), {
     grantedTtlSeconds: 10,
     ttlSeconds: 9,
-    keys: [bytes('a')],
+    keys: [utf8Bytes('a')],
   })
   t.match(await invoke(cluster, (respond) => follower.leases.list(respond)), [/./, id])
 })
@@ -96,7 +107,7 @@ void t.test('renew after revoke: every member reports a revoked lease as missing
 void t.test('a physical compaction responds after its records are removed', async (t) => {
   const { cluster, leader } = await started({}, 34n)
   for (let i = 0; i < 50; i += 1)
-    await invoke(cluster, (respond) => leader.kv.txn(putOf('a', `${i}`), respond))
+    await invoke(cluster, (respond) => leader.kv.txn(putTransaction('a', `${i}`), respond))
   const before = defined(cluster.leader()?.member, 'leader').inspect.machine.state.mvcc.sizeBytes
   t.match(
     await invoke(cluster, (respond) =>
@@ -121,7 +132,7 @@ void t.test('a physical compaction responds after its records are removed', asyn
 void t.test('compacted records are removed on every member', async (t) => {
   const { cluster, leader } = await started({}, 41n)
   for (let i = 0; i < 50; i += 1)
-    await invoke(cluster, (respond) => leader.kv.txn(putOf('a', `${i}`), respond))
+    await invoke(cluster, (respond) => leader.kv.txn(putTransaction('a', `${i}`), respond))
   await invoke(cluster, (respond) => leader.compaction.compact({ revision: 51, isPhysical: false }, respond))
   const isRemoved = ({ member }: FixtureMember) =>
     member?.inspect.machine.state.mvcc.garbage.pendingCount === 0
@@ -135,11 +146,15 @@ void t.test(
     for (let i = 0; i < 25; i += 1) {
       const puts = Array.from({ length: 100 }, (_, j) => {
         const name = String(i * 100 + j).padStart(4, '0')
-        return { type: 'put' as const, key: bytes(`k${name}`), value: bytes(`${9999 - (i * 100 + j)}`) }
+        return {
+          type: 'put' as const,
+          key: utf8Bytes(`k${name}`),
+          value: utf8Bytes(`${9999 - (i * 100 + j)}`),
+        }
       })
       await invoke(cluster, (respond) => leader.kv.txn({ compare: [], success: puts, failure: [] }, respond))
     }
-    const all = { key: bytes('k'), rangeEnd: bytes('l'), isWhole: true }
+    const all = { key: utf8Bytes('k'), rangeEnd: utf8Bytes('l'), isWhole: true }
     const whole = invoke(cluster, (respond) => leader.kv.range(all, respond))
     await invoke(cluster, (respond) => leader.kv.txn(deleteOf('k', 'l'), respond))
     t.match(await whole, { revision: 26, count: 2500, more: false, records: { length: 2500 } })
@@ -150,7 +165,8 @@ void t.test(
       ),
     )
     t.match(sorted, { count: 2500, more: true, records: { length: 2 } })
-    const keys = 'records' in sorted ? sorted.records.map((record) => text(toKeyValue(record).key)) : []
+    const keys =
+      'records' in sorted ? sorted.records.map((record) => utf8Text(decodeKeyValue(record).key)) : []
     t.same(keys, ['k2499', 'k2498'])
   },
 )
@@ -166,7 +182,7 @@ void t.test(
       [{ ...alarm, isAutomatic: false }],
     )
     const before = leader.status().appliedIndex
-    t.match(await invoke(cluster, (respond) => follower.kv.txn(putOf('a', '1'), respond)), {
+    t.match(await invoke(cluster, (respond) => follower.kv.txn(putTransaction('a', '1'), respond)), {
       code: 'no-space',
     })
     t.match(await invoke(cluster, (respond) => leader.leases.grant({ ttlSeconds: 5 }, respond)), {
@@ -186,7 +202,7 @@ void t.test(
       await invoke(cluster, (respond) => leader.alarms.alarm({ action: 'deactivate', ...alarm }, respond)),
       [alarm],
     )
-    t.match(await invoke(cluster, (respond) => leader.kv.txn(putOf('a', '1'), respond)), {
+    t.match(await invoke(cluster, (respond) => leader.kv.txn(putTransaction('a', '1'), respond)), {
       succeeded: true,
     })
   },
@@ -195,13 +211,13 @@ void t.test(
 void t.test('the nospace alarm is raised at the quota and clears below 90%', async (t) => {
   const { cluster, leader } = await started({ config: { quotaBackendBytes: 20_000 } }, 38n)
   const put = (key: string) =>
-    invoke(cluster, (respond) => leader.kv.txn(putOf(key, 'x'.repeat(4_000)), respond))
+    invoke(cluster, (respond) => leader.kv.txn(putTransaction(key, 'x'.repeat(4_000)), respond))
   for (const key of ['a', 'b', 'c', 'd']) t.match(await put(key), { succeeded: true })
   t.match(await put('e'), { code: 'no-space', message: /quota/ })
   await cluster.world.run(1_000)
   t.match(leader.status().alarms, [/^nospace /])
   t.match(
-    await invoke(cluster, (respond) => leader.kv.txn(putOf('small', 'x'), respond)),
+    await invoke(cluster, (respond) => leader.kv.txn(putTransaction('small', 'x'), respond)),
     { code: 'no-space' },
     'the alarm also rejects puts that would fit',
   )
@@ -219,7 +235,7 @@ void t.test(
     const { cluster, follower } = await started({ config: { quotaBackendBytes: 20_000 } }, 42n)
     const alarm = { memberId: follower.status().id, alarm: 'nospace' as const }
     const atRefusal = await invoke(cluster, (respond) =>
-      follower.kv.txn(putOf('a', 'x'.repeat(30_000)), (result) =>
+      follower.kv.txn(putTransaction('a', 'x'.repeat(30_000)), (result) =>
         respond([result, follower.status().alarms.length]),
       ),
     )
@@ -229,7 +245,7 @@ void t.test(
     await invoke(cluster, (respond) => follower.alarms.alarm({ action: 'deactivate', ...alarm }, respond))
     await cluster.world.run(1_000)
     t.same(follower.status().alarms, [])
-    t.match(await invoke(cluster, (respond) => follower.kv.txn(putOf('a', 'x'), respond)), {
+    t.match(await invoke(cluster, (respond) => follower.kv.txn(putTransaction('a', 'x'), respond)), {
       succeeded: true,
     })
   },
@@ -255,12 +271,14 @@ void t.test('a corrupt alarm stops only the named member from serving', async (t
   const alarm = { memberId, alarm: 'corrupt' as const }
   await invoke(cluster, (respond) => leader.alarms.alarm({ action: 'activate', ...alarm }, respond))
   await cluster.world.run(500)
-  const get = { key: bytes('a'), serializable: true }
+  const get = { key: utf8Bytes('a'), serializable: true }
   t.match(await invoke(cluster, (respond) => follower.kv.range(get, respond)), { code: 'corrupt' })
-  t.match(await invoke(cluster, (respond) => follower.kv.txn(putOf('a', '1'), respond)), {
+  t.match(await invoke(cluster, (respond) => follower.kv.txn(putTransaction('a', '1'), respond)), {
     code: 'corrupt',
   })
-  t.match(await invoke(cluster, (respond) => leader.kv.txn(putOf('a', '1'), respond)), { succeeded: true })
+  t.match(await invoke(cluster, (respond) => leader.kv.txn(putTransaction('a', '1'), respond)), {
+    succeeded: true,
+  })
   await invoke(cluster, (respond) => leader.alarms.alarm({ action: 'deactivate', ...alarm }, respond))
   await cluster.world.run(500)
   t.match(await invoke(cluster, (respond) => follower.kv.range(get, respond)), { count: 1 })
@@ -271,19 +289,21 @@ void t.test(
   async (t) => {
     const { cluster, leader } = await started({ members: 1 }, 40n)
     for (let i = 0; i < 5; i += 1)
-      await invoke(cluster, (respond) => leader.kv.txn(putOf('a', `${i}`), respond))
+      await invoke(cluster, (respond) => leader.kv.txn(putTransaction('a', `${i}`), respond))
     const all = Promise.all(
       [1, 2, 3].map(() => invoke(cluster, (respond) => leader.compaction.defragment(respond))),
     )
     t.match(await all, [{ sizeBytesBefore: Number }, { sizeBytesBefore: Number }, { sizeBytesAfter: Number }])
-    t.match(await invoke(cluster, (respond) => leader.kv.range({ key: bytes('a') }, respond)), { count: 1 })
+    t.match(await invoke(cluster, (respond) => leader.kv.range({ key: utf8Bytes('a') }, respond)), {
+      count: 1,
+    })
   },
 )
 
 void t.test('a routine compaction does not delay the replacement of a frozen leader', async (t) => {
   const { cluster, leader, follower } = await started({}, 41n)
   // Write as many revisions as an apiserver compacts after five minutes of 80 writes a second.
-  const success = Array.from({ length: 100 }, (_, key) => putOf(`${key}`, '').success).flat()
+  const success = Array.from({ length: 100 }, (_, key) => putTransaction(`${key}`, '').success).flat()
   for (let count = 0; count < 240; count += 1)
     await invoke(cluster, (respond) => leader.kv.txn({ compare: [], success, failure: [] }, respond))
   const { revision } = leader.status()

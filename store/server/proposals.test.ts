@@ -1,6 +1,6 @@
 import t from 'tap'
 import { toLogIndex, toTerm } from '../../raft/index.ts'
-import { Refusal } from '../errors.ts'
+import { StoreRefusal } from '../errors.ts'
 import type { CommandOutcome } from '../machine/apply.ts'
 import type { Responder, Applied } from './responder.ts'
 import { Proposals } from './proposals.ts'
@@ -35,7 +35,7 @@ void t.test('an entry with the same index and term delivers the outcome', (t) =>
 void t.test('a deterministic rejection is returned and does not count as a failed proposal', (t) => {
   const { results, add, applied, proposals } = fixture()
   add(5, 2)
-  applied(5, 2, { ok: false, refusal: new Refusal('compacted', 'gone') })
+  applied(5, 2, { ok: false, refusal: new StoreRefusal('compacted', 'gone') })
   t.match(results, [{ code: 'compacted' }])
   t.equal(proposals.failedCount, 0)
   t.end()

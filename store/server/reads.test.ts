@@ -2,7 +2,7 @@ import t from 'tap'
 import type { Clock } from '../../lib/platform/clock.ts'
 import type { ReadIndexResult } from '../../raft/raft-node.ts'
 import { toLogIndex } from '../../raft/types.ts'
-import { Reads } from './reads.ts'
+import { LinearizableReads } from './reads.ts'
 
 /** Builds a read queue in which the test confirms each round and time advances only while a read runs. */
 function fixture() {
@@ -19,7 +19,7 @@ function fixture() {
       return { cancel: () => timers.splice(timers.indexOf(callback), 1) }
     },
   }
-  const reads = new Reads({
+  const reads = new LinearizableReads({
     clock,
     raft: { readIndex: (done) => rounds.push(done), beforeTurn: (work) => beforeTurn.push(work) },
     appliedIndex: () => state.appliedIndex,

@@ -38,7 +38,7 @@ const readsMax = tunable('pending reads', 10_000, [6])
 /** A slice ends after the first read that exceeds this budget. */
 const sliceMs = 5
 
-export class Reads {
+export class LinearizableReads {
   readonly #clock: Clock
   readonly #raft: ReadsOptions['raft']
   readonly #appliedIndex: () => number

@@ -21,7 +21,7 @@ import { type Responder, type Applied, NotLeader } from './responder.ts'
 import { type AppendedCommands, CommandBatcher, type RefusedCommands } from './command-batcher.ts'
 import { LeaseClock } from './lease-clock.ts'
 import { Proposals } from './proposals.ts'
-import { Reads } from './reads.ts'
+import { LinearizableReads } from './reads.ts'
 
 export interface ReplicaLimits {
   readonly proposalsMax: number
@@ -29,12 +29,12 @@ export interface ReplicaLimits {
   readonly requestTimeoutMs: number
 }
 
-/** A subset of `Replica`'s properties, plus its state. */
-export type ReplicaWith<K extends keyof Replica> = Pick<Replica, K> & {
+/** A subset of `LocalReplica`'s properties, plus its state. */
+export type ReplicaWith<K extends keyof LocalReplica> = Pick<LocalReplica, K> & {
   readonly machine: Pick<StoreMachine, 'state'>
 }
 
-export class Replica {
+export class LocalReplica {
   readonly machine: StoreMachine
   readonly raft: RaftNode
   readonly limits: ReplicaLimits
@@ -42,7 +42,7 @@ export class Replica {
   readonly proposals = new Proposals()
   readonly #platform: Pick<Platform, 'clock' | 'fatal' | 'metrics'>
   readonly #batcher: CommandBatcher
-  readonly #reads: Reads
+  readonly #reads: LinearizableReads
   readonly #clusterListeners: (() => void)[] = []
   /** The endpoints last reported to listeners. */
   #endpoints: readonly MemberEndpoint[]
@@ -53,7 +53,7 @@ export class Replica {
 
   constructor(
     platform: Pick<Platform, 'clock' | 'fatal' | 'metrics'>,
-    parts: Pick<Replica, 'machine' | 'raft' | 'limits'>,
+    parts: Pick<LocalReplica, 'machine' | 'raft' | 'limits'>,
   ) {
     const { machine, raft } = parts
     const { clock } = platform
@@ -63,7 +63,7 @@ export class Replica {
     this.limits = parts.limits
     this.leaseClock = new LeaseClock(exactClock(clock), () => machine.state.leases.clockMs)
     this.#endpoints = this.endpoints()
-    this.#reads = new Reads({
+    this.#reads = new LinearizableReads({
       clock,
       raft,
       appliedIndex: () => (machine.isApplying ? -1 : machine.state.index),

@@ -16,7 +16,7 @@ import { AuthOperations } from './auth.ts'
 import { openTokens } from './auth-token.ts'
 import { type ClientOperations, authorizedOperations } from './authorized-operations.ts'
 import { CompactionOperations } from './compaction.ts'
-import { limitsOf, type ServiceLimits, type StoreMemberConfig } from './config.ts'
+import { serviceLimitsOf, type ServiceLimits, type StoreMemberConfig } from './config.ts'
 import { CorruptionCheck } from './corruption.ts'
 import { FullDisk } from './full-disk.ts'
 import { HashOperations } from './hashes.ts'
@@ -26,13 +26,13 @@ import { memberStatus } from './member-status.ts'
 import { MemberOperations } from './member-operations.ts'
 import { createChangeMetrics } from './metrics.ts'
 import { PeerRequests } from './peer-requests.ts'
-import { Replica } from './replica.ts'
-import { Space } from './space.ts'
+import { LocalReplica } from './replica.ts'
+import { StorageQuota } from './space.ts'
 import { StalledRenewals } from './stalled-renewals.ts'
 import { Watches } from './watches.ts'
 
 export interface StoreService {
-  readonly replica: Replica
+  readonly replica: LocalReplica
   readonly limits: ServiceLimits
   readonly kv: KeyValueOperations
   readonly watches: Watches
@@ -64,17 +64,17 @@ export interface ServiceParts {
   readonly initial: readonly MemberRecord[]
 }
 
-export function createService(
+export function createStoreService(
   platform: Platform,
   config: StoreMemberConfig,
   { machine, raft, initial }: ServiceParts,
 ): StoreService {
   const { clock, log, random } = platform
-  const limits = limitsOf(config)
-  const replica = new Replica(platform, { machine, raft, limits })
+  const limits = serviceLimitsOf(config)
+  const replica = new LocalReplica(platform, { machine, raft, limits })
   const peerRequests = new PeerRequests(raft, log)
   const fullDisk = new FullDisk(log, replica, peerRequests)
-  const space = new Space(machine, limits, config.name, fullDisk)
+  const space = new StorageQuota(machine, limits, config.name, fullDisk)
   const alarms = new AlarmOperations(replica, space)
   const hashes = new HashOperations(replica, clock)
   const service: StoreService = {

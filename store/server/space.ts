@@ -22,7 +22,7 @@ export interface SpaceLimits {
   readonly quotaBytes: number
 }
 
-export class Space {
+export class StorageQuota {
   readonly #machine: Pick<StoreMachine, 'state' | 'backend'>
   readonly #limits: SpaceLimits
   readonly #memberName: string

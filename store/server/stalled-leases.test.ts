@@ -6,7 +6,7 @@ import t from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
 import { pick, type Random, seededRandom } from '../../lib/platform/random.ts'
 import { packCells, unpackCells } from '../cells.ts'
-import { bytes, ClusterFixture, type FixtureMember, putOf } from '../cluster.fixture.ts'
+import { utf8Bytes, ClusterFixture, type FixtureMember, putTransaction } from '../cluster.fixture.ts'
 
 t.setTimeout(120_000)
 
@@ -42,7 +42,7 @@ class LeaseRun {
     await cluster.start()
     const client = cluster.client()
     this.lease = await cluster.settle(client.leaseGrant(ttlSeconds))
-    await cluster.settle(client.txn(putOf('lock', 'mine', { lease: this.lease })))
+    await cluster.settle(client.txn(putTransaction('lock', 'mine', { lease: this.lease })))
     await this.run(3000 + this.random.int(2000))
   }
 
@@ -112,7 +112,9 @@ for (const members of [1, 3])
         t.equal(run.renewals.at(-1)?.ttlSeconds, ttlSeconds, 'a renewal gives the whole TTL again')
         run.isRenewing = false
         await run.run(ttlSeconds * 1000 + 1000)
-        const { count } = await run.cluster.settle(run.cluster.client('reader').range({ key: bytes('lock') }))
+        const { count } = await run.cluster.settle(
+          run.cluster.client('reader').range({ key: utf8Bytes('lock') }),
+        )
         t.same([count, run.brokenPromises, run.cluster.world.violations], [0, [], []], 'then it expires')
       }
     },

@@ -13,7 +13,7 @@ import type { LogIndex } from '../../raft/types.ts'
 import { assuredMs } from '../lease/assured-time.ts'
 import { encodeFrame } from '../machine/command.ts'
 import type { PeerRequests } from './peer-requests.ts'
-import type { Replica } from './replica.ts'
+import type { LocalReplica } from './replica.ts'
 
 export interface LeaseRenewed {
   /** 0 if the lease does not exist. */
@@ -36,13 +36,13 @@ interface AppendedRenewal {
 const appendedMax = 1000
 
 export class StalledRenewals {
-  readonly #replica: Replica
+  readonly #replica: LocalReplica
   readonly #peerRequests: PeerRequests
   /** By lease, the renewals that this member has appended in `#term` and has not applied. */
   readonly #appended = new Map<string, AppendedRenewal[]>()
   #term = 0
 
-  constructor(replica: Replica, peerRequests: PeerRequests) {
+  constructor(replica: LocalReplica, peerRequests: PeerRequests) {
     this.#replica = replica
     this.#peerRequests = peerRequests
     peerRequests.handle('renew-lease', ([id], respond) => {

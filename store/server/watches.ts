@@ -8,7 +8,7 @@ import { StoreError } from '../client/store-client.ts'
 import type { RevisionChanges } from '../mvcc/mvcc.ts'
 import { WatchHub, type WatchSource } from '../watch/watch-hub.ts'
 import type { Responder } from './responder.ts'
-import type { Replica } from './replica.ts'
+import type { LocalReplica } from './replica.ts'
 
 /** Time budget per event-loop turn for catching up watchers. */
 const pumpTurnMs = 5
@@ -25,14 +25,14 @@ export interface WatchesOptions {
 
 export class Watches {
   readonly hub: WatchHub
-  readonly #replica: Replica
+  readonly #replica: LocalReplica
   readonly #options: WatchesOptions
   #pumpTimer: Timer | undefined
   #compactRevision = 0
   #progressTimer: Timer
   #leaderlessSinceMs: number | undefined
 
-  constructor(replica: Replica, options: WatchesOptions) {
+  constructor(replica: LocalReplica, options: WatchesOptions) {
     this.#replica = replica
     this.#options = options
     this.#progressTimer = this.#scheduleProgress()
@@ -99,7 +99,7 @@ export class Watches {
   }
 }
 
-function sourceOf({ machine }: Replica): WatchSource {
+function sourceOf({ machine }: LocalReplica): WatchSource {
   const { mvcc } = machine.state
   return {
     revision: mvcc.revision,

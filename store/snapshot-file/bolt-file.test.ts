@@ -2,11 +2,11 @@ import fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import type { LeafItem } from './bolt-layout.ts'
-import { BoltReader, type ByteSource } from './bolt-reader.ts'
+import { BoltReader, type RandomAccessFile } from './bolt-reader.ts'
 import { BoltWriter, type ByteSink } from './bolt-writer.ts'
 
 /** A file in memory. */
-class MemoryFile implements ByteSink, ByteSource {
+class MemoryFile implements ByteSink, RandomAccessFile {
   readonly path = 'memory.db'
   bytes = new Uint8Array(0)
 
@@ -42,7 +42,7 @@ function write(buckets: Buckets): MemoryFile {
   return file
 }
 
-function read(file: ByteSource): Buckets {
+function read(file: RandomAccessFile): Buckets {
   const reader = new BoltReader(file)
   return new Map(
     reader

@@ -37,7 +37,7 @@ export interface Meta {
   readonly transaction: number
 }
 
-export function viewOf(bytes: Uint8Array): DataView {
+export function pageViewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
@@ -49,7 +49,7 @@ function fnv1a(bytes: Uint8Array): bigint {
 
 export function encodeMetaPage(id: number, meta: Meta): Uint8Array {
   const page = new Uint8Array(meta.pageBytes)
-  const view = viewOf(page)
+  const view = pageViewOf(page)
   view.setBigUint64(0, BigInt(id), true)
   view.setUint16(8, pageFlags.meta, true)
   const at = pageHeaderBytes
@@ -67,7 +67,7 @@ export function encodeMetaPage(id: number, meta: Meta): Uint8Array {
 /** Returns a description of the problem if the page is invalid. */
 export function decodeMetaPage(page: Uint8Array): Meta | string {
   if (page.length < pageHeaderBytes + metaBytes) return 'the page is truncated'
-  const view = viewOf(page)
+  const view = pageViewOf(page)
   const at = pageHeaderBytes
   const foundMagic = view.getUint32(at, true)
   if (foundMagic !== magic) return `magic ${foundMagic.toString(16)}, not ${magic.toString(16)}`
@@ -88,7 +88,7 @@ export function decodeMetaPage(page: Uint8Array): Meta | string {
 /** Encodes a bucket's value. A bucket without a root gets an empty inline page. */
 export function bucketValue(root: number | undefined): Uint8Array {
   const value = new Uint8Array(bucketHeaderBytes + (root === undefined ? pageHeaderBytes : 0))
-  const view = viewOf(value)
+  const view = pageViewOf(value)
   if (root === undefined) view.setUint16(bucketHeaderBytes + 8, pageFlags.leaf, true)
   else view.setBigUint64(0, BigInt(root), true)
   return value
@@ -108,7 +108,7 @@ export interface BranchItem {
 export function encodeLeaf(id: number, items: readonly LeafItem[], flags: number): Uint8Array {
   const sizes = items.map(({ key, value }) => key.length + value.length)
   const page = newPage(id, pageFlags.leaf, sizes)
-  const view = viewOf(page)
+  const view = pageViewOf(page)
   let data = pageHeaderBytes + items.length * elementBytes
   items.forEach(({ key, value }, index) => {
     const at = pageHeaderBytes + index * elementBytes
@@ -130,7 +130,7 @@ export function encodeBranch(id: number, items: readonly BranchItem[]): Uint8Arr
     pageFlags.branch,
     items.map(({ key }) => key.length),
   )
-  const view = viewOf(page)
+  const view = pageViewOf(page)
   let data = pageHeaderBytes + items.length * elementBytes
   items.forEach(({ key, child }, index) => {
     const at = pageHeaderBytes + index * elementBytes
@@ -153,7 +153,7 @@ function newPage(id: number, flags: number, dataSizes: readonly number[]): Uint8
   for (const each of dataSizes) size += each
   const count = Math.ceil(size / pageBytes)
   const page = new Uint8Array(count * pageBytes)
-  const view = viewOf(page)
+  const view = pageViewOf(page)
   view.setBigUint64(0, BigInt(id), true)
   view.setUint16(8, flags, true)
   view.setUint16(10, dataSizes.length, true)

@@ -11,11 +11,11 @@ import {
   type Meta,
   pageFlags,
   pageHeaderBytes,
-  viewOf,
+  pageViewOf,
 } from './bolt-layout.ts'
 
 /** Random access to a file's bytes. */
-export interface ByteSource {
+export interface RandomAccessFile {
   /** For error messages. */
   readonly path: string
   readonly sizeBytes: number
@@ -49,11 +49,11 @@ interface Page {
 }
 
 export class BoltReader {
-  readonly #source: ByteSource
+  readonly #source: RandomAccessFile
   readonly meta: Meta
 
   /** @throws SnapshotFileError when neither meta page can be trusted */
-  constructor(source: ByteSource) {
+  constructor(source: RandomAccessFile) {
     this.#source = source
     this.meta = this.#readMeta()
   }
@@ -94,7 +94,7 @@ export class BoltReader {
     for (const { key, value, offset } of this.#walkRoot()) {
       if (Buffer.compare(key, wanted) !== 0) continue
       if (value.length < bucketHeaderBytes) throw this.#damaged(offset, `bucket ${name} has no header`)
-      const root = Number(viewOf(value).getBigUint64(0, true))
+      const root = Number(pageViewOf(value).getBigUint64(0, true))
       if (root > 0) yield* this.#tree(root, 0)
       else yield* this.#leaf(this.#inline(value.subarray(bucketHeaderBytes), offset), 0)
       return
@@ -130,7 +130,7 @@ export class BoltReader {
     if (page.flags !== pageFlags.branch) {
       throw this.#damaged(page.offset, `page ${id} has flags ${page.flags}, expected a branch or leaf`)
     }
-    const view = viewOf(page.bytes)
+    const view = pageViewOf(page.bytes)
     let before: Uint8Array | undefined
     for (let index = 0; index < page.count; index += 1) {
       const element = pageHeaderBytes + index * elementBytes
@@ -145,7 +145,7 @@ export class BoltReader {
   }
 
   *#leaf(page: Page, flags: number): Generator<LeafItem & { readonly offset: number }> {
-    const view = viewOf(page.bytes)
+    const view = pageViewOf(page.bytes)
     let before: Uint8Array | undefined
     for (let index = 0; index < page.count; index += 1) {
       const element = pageHeaderBytes + index * elementBytes
@@ -188,9 +188,9 @@ export class BoltReader {
       throw this.#damaged(0, `page ${id} is out of range; the file has ${pages} pages`)
     const head = this.#source.read(offset, pageBytes)
     if (head.length < pageHeaderBytes) throw this.#damaged(offset, 'unexpected end of file')
-    const found = Number(viewOf(head).getBigUint64(0, true))
+    const found = Number(pageViewOf(head).getBigUint64(0, true))
     if (found !== id) throw this.#damaged(offset, `the page has id ${found}, expected ${id}`)
-    const overflow = viewOf(head).getUint32(12, true)
+    const overflow = pageViewOf(head).getUint32(12, true)
     if (id + overflow >= pages) throw this.#damaged(offset, `page ${id} extends past the end of the file`)
     const bytes = overflow === 0 ? head : this.#source.read(offset, (1 + overflow) * pageBytes)
     return this.#checkCount({ offset, bytes })
@@ -204,7 +204,7 @@ export class BoltReader {
   }
 
   #checkCount({ offset, bytes }: { readonly offset: number; readonly bytes: Uint8Array }): Page {
-    const view = viewOf(bytes)
+    const view = pageViewOf(bytes)
     const count = view.getUint16(10, true)
     if (pageHeaderBytes + count * elementBytes > bytes.length) {
       throw this.#damaged(offset, `${count} elements do not fit in ${bytes.length} bytes`)

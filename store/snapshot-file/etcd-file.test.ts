@@ -9,16 +9,16 @@ import t from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
 import { createNodeCrypto } from '../../lib/platform/node/crypto.ts'
 import { complete } from '../../lib/platform/async/slices.ts'
-import { toKeyValue } from '../mvcc/record.ts'
-import { text } from '../cluster.fixture.ts'
-import { BoltReader, type ByteSource } from './bolt-reader.ts'
+import { decodeKeyValue } from '../mvcc/record.ts'
+import { utf8Text } from '../cluster.fixture.ts'
+import { BoltReader, type RandomAccessFile } from './bolt-reader.ts'
 import { bucketNames, readFacts } from './etcd-schema.ts'
 import { SnapshotRecords } from './snapshot-records.ts'
 import { readSnapshotStatus, withoutDigest } from './snapshot-status.ts'
 
 const file = 'store/snapshot-file/testdata/etcd-3.4.snap.gz.base64'
 const bytes = gunzipSync(Buffer.from(readFileSync(file, 'utf8'), 'base64'))
-const source: ByteSource = {
+const source: RandomAccessFile = {
   path: file,
   sizeBytes: bytes.length,
   read: (position, length) => new Uint8Array(bytes.subarray(position, position + length)),
@@ -37,8 +37,8 @@ void t.test("etcd's snapshot has the expected buckets and keys", (t) => {
   const records = new SnapshotRecords(reader, file)
   const found: unknown[] = []
   for (let next = records.next(); next !== undefined; next = records.next()) {
-    const { key, value, createRevision, modRevision, version, lease } = toKeyValue(next.record)
-    found.push([text(key), text(value), createRevision, modRevision, version, lease !== undefined])
+    const { key, value, createRevision, modRevision, version, lease } = decodeKeyValue(next.record)
+    found.push([utf8Text(key), utf8Text(value), createRevision, modRevision, version, lease !== undefined])
   }
   t.strictSame(found, [
     ['b', '2', 3, 3, 1, false],

@@ -14,7 +14,7 @@
  * Source: etcd server/storage/schema, server/lease/leasepb, api/authpb.
  */
 import type { Permission } from '../auth/actions.ts'
-import type { AuthContents, Role, User } from '../auth/auth-state.ts'
+import type { AuthContents, StoreRole, StoreUser } from '../auth/auth-state.ts'
 import {
   bytes,
   choice,
@@ -181,7 +181,7 @@ function metaItems({ index, term, compactRevision }: SnapshotFacts): readonly Le
   ]
 }
 
-function encodeUser({ name, passwordHash, roles }: User): Uint8Array {
+function encodeUser({ name, passwordHash, roles }: StoreUser): Uint8Array {
   return AuthUser.encode({
     name: encoder.encode(name),
     password: encoder.encode(passwordHash ?? ''),
@@ -191,7 +191,7 @@ function encodeUser({ name, passwordHash, roles }: User): Uint8Array {
   })
 }
 
-function encodeRole({ name, permissions }: Role): Uint8Array {
+function encodeRole({ name, permissions }: StoreRole): Uint8Array {
   return AuthRole.encode({
     name: encoder.encode(name),
     keyPermission: permissions.map(({ type, key, rangeEnd }) => ({
@@ -260,7 +260,7 @@ function parseLease({ id, ttl, remainingTtl }: Read<typeof Lease>): SnapshotLeas
   return { id, ttlSeconds: ttl, remainingSeconds: remainingTtl > 0 ? remainingTtl : ttl }
 }
 
-function parseUser({ name, password, roles, options }: Read<typeof AuthUser>): User {
+function parseUser({ name, password, roles, options }: Read<typeof AuthUser>): StoreUser {
   return {
     name: decoder.decode(name),
     passwordHash: options?.noPassword ? undefined : decoder.decode(password),
@@ -268,7 +268,7 @@ function parseUser({ name, password, roles, options }: Read<typeof AuthUser>): U
   }
 }
 
-function parseRole({ name, keyPermission }: Read<typeof AuthRole>): Role {
+function parseRole({ name, keyPermission }: Read<typeof AuthRole>): StoreRole {
   return {
     name: decoder.decode(name),
     permissions: keyPermission.map(

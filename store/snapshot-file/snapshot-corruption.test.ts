@@ -3,7 +3,7 @@ import { gunzipSync } from 'node:zlib'
 import t from 'tap'
 import { checkDamagedInput } from '../../lib/platform/testing/damage.ts'
 import { Real } from '../mvcc/real.fixture.ts'
-import { BoltReader, type ByteSource } from './bolt-reader.ts'
+import { BoltReader, type RandomAccessFile } from './bolt-reader.ts'
 import { readFacts } from './etcd-schema.ts'
 import { SnapshotRecords } from './snapshot-records.ts'
 import { withoutDigest } from './snapshot-status.ts'
@@ -11,7 +11,7 @@ import { withoutDigest } from './snapshot-status.ts'
 const file = 'store/snapshot-file/testdata/etcd-3.4.snap.gz.base64'
 const whole = new Uint8Array(gunzipSync(Buffer.from(readFileSync(file, 'utf8'), 'base64')))
 
-function sourceOf(bytes: Uint8Array): ByteSource {
+function sourceOf(bytes: Uint8Array): RandomAccessFile {
   return {
     path: '/snap.db',
     sizeBytes: bytes.length,
@@ -20,7 +20,7 @@ function sourceOf(bytes: Uint8Array): ByteSource {
 }
 
 /** Parses a file as a restore would, in memory. */
-function load(source: ByteSource): void {
+function load(source: RandomAccessFile): void {
   const reader = new BoltReader(withoutDigest(source))
   readFacts(reader, source.path)
   const records = new SnapshotRecords(reader, source.path)

@@ -2,8 +2,8 @@
 import type { Crypto } from '../../lib/platform/crypto.ts'
 import { Slice, type Sliced } from '../../lib/platform/async/slices.ts'
 import { toKeyText } from '../mvcc/key.ts'
-import { encodeRecord, isTombstone, toKeyValue } from '../mvcc/record.ts'
-import { BoltReader, type ByteSource } from './bolt-reader.ts'
+import { encodeRecord, isTombstone, decodeKeyValue } from '../mvcc/record.ts'
+import { BoltReader, type RandomAccessFile } from './bolt-reader.ts'
 import type { SnapshotFacts } from './etcd-schema.ts'
 import { SnapshotRecords } from './snapshot-records.ts'
 import { withoutDigest } from './snapshot-status.ts'
@@ -13,12 +13,12 @@ import { writeSteps } from './snapshot-writer.ts'
 export type KeyValues = ReadonlyMap<string, Uint8Array>
 
 /** Omits keys with a lease. The digest is not verified. @throws SnapshotFileError */
-export function* readSnapshotKeys(source: ByteSource): Sliced<KeyValues> {
+export function* readSnapshotKeys(source: RandomAccessFile): Sliced<KeyValues> {
   const slice = new Slice()
   const records = new SnapshotRecords(new BoltReader(withoutDigest(source)), source.path)
   const values = new Map<string, Uint8Array>()
   for (let next = records.next(); next; next = records.next()) {
-    const { key, value, lease } = toKeyValue(next.record)
+    const { key, value, lease } = decodeKeyValue(next.record)
     if (isTombstone(next.record) || lease !== undefined) values.delete(Buffer.from(key).toString())
     else values.set(Buffer.from(key).toString(), value)
     if (slice.isSpent(value.length)) yield
@@ -27,7 +27,7 @@ export function* readSnapshotKeys(source: ByteSource): Sliced<KeyValues> {
 }
 
 /** A snapshot in memory, in which each key was written once. */
-export function snapshotOfKeys(crypto: Crypto, values: KeyValues): ByteSource {
+export function snapshotOfKeys(crypto: Crypto, values: KeyValues): RandomAccessFile {
   const firstRevision = 2
   const records = Array.from(values, ([key, value], at) => {
     const revision = firstRevision + at

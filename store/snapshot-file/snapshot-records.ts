@@ -1,5 +1,5 @@
 /** Converts the key bucket of an etcd snapshot file to this store's records. */
-import { KeyValue } from '../etcd-protocol/kv.ts'
+import { EtcdKeyValue } from '../etcd-protocol/kv.ts'
 import { noId } from '../../lib/platform/encoding/protobuf/field.ts'
 import { ProtoError } from '../../lib/platform/encoding/protobuf/reader.ts'
 import { toKeyText } from '../mvcc/key.ts'
@@ -7,7 +7,7 @@ import { encodeRecord, type RecordId, sealRecord } from '../mvcc/record.ts'
 import { type BoltReader, SnapshotFileError } from './bolt-reader.ts'
 import { parseRevisionKey } from './etcd-schema.ts'
 
-export interface RecordWithId {
+export interface SnapshotRecord {
   readonly recordId: RecordId
   readonly record: Uint8Array
 }
@@ -16,7 +16,7 @@ export interface RecordWithId {
 export class SnapshotRecords {
   readonly #path: string
   readonly #items: ReturnType<BoltReader['bucket']>
-  #held: RecordWithId | undefined
+  #held: SnapshotRecord | undefined
   #revision = 1
   #count = 0
 
@@ -37,7 +37,7 @@ export class SnapshotRecords {
   }
 
   /** Returns the next record, or undefined at the end. @throws SnapshotFileError */
-  next(): RecordWithId | undefined {
+  next(): SnapshotRecord | undefined {
     const found = this.#held
     if (found === undefined) return undefined
     this.#held = this.#read()
@@ -48,7 +48,7 @@ export class SnapshotRecords {
     return found
   }
 
-  #read(): RecordWithId | undefined {
+  #read(): SnapshotRecord | undefined {
     for (let next = this.#items.next(); !next.done; next = this.#items.next()) {
       const { key, value, offset } = next.value
       const parsed = parseRevisionKey(key)
@@ -93,9 +93,9 @@ export class SnapshotRecords {
     return encodeRecord(fields, toKeyText(key), isTombstone ? new Uint8Array(0) : value)
   }
 
-  #decode(bytes: Uint8Array, offset: number): ReturnType<typeof KeyValue.decode> {
+  #decode(bytes: Uint8Array, offset: number): ReturnType<typeof EtcdKeyValue.decode> {
     try {
-      return KeyValue.decode(bytes)
+      return EtcdKeyValue.decode(bytes)
     } catch (error) {
       if (error instanceof ProtoError)
         throw this.#damaged(offset, `a record is not a valid mvccpb.KeyValue (${error.message})`)

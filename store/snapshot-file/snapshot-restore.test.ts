@@ -4,13 +4,13 @@ import { defined } from '../../lib/platform/assert.ts'
 import { CrashPoints } from '../../lib/platform/sim/index.ts'
 import { complete } from '../../lib/platform/async/slices.ts'
 import { permit } from '../auth/auth.fixture.ts'
-import { bytes, ClusterFixture, deleteOf, putOf, text } from '../cluster.fixture.ts'
+import { utf8Bytes, ClusterFixture, deleteOf, putTransaction, utf8Text } from '../cluster.fixture.ts'
 import { crashingHost } from '../crash-backend.fixture.ts'
 import type { StoreState } from '../machine/apply.ts'
 import { toKeyText } from '../mvcc/key.ts'
 import { Real } from '../mvcc/real.fixture.ts'
 import { backendKeyOf } from '../mvcc/record.ts'
-import type { ByteSource } from './bolt-reader.ts'
+import type { RandomAccessFile } from './bolt-reader.ts'
 import { restoreSnapshot, type RestoreOptions } from './snapshot-restore.ts'
 import { readSnapshotStatus } from './snapshot-status.ts'
 import { writeSnapshot } from './snapshot-writer.ts'
@@ -22,10 +22,10 @@ const bump = 1_000_000
 function someStore(): Real {
   const real = new Real()
   real.command({ kind: 'lease-grant', id: lease, ttlMs: 60_000 })
-  for (let index = 0; index < 300; index += 1) real.txn(putOf(`k${index % 100}`, `v${index}`))
+  for (let index = 0; index < 300; index += 1) real.txn(putTransaction(`k${index % 100}`, `v${index}`))
   real.txn(deleteOf('k7'))
-  real.txn(putOf('leased', 'x', { lease }))
-  const both = [...putOf('both1', '1').success, ...putOf('both2', '2').success]
+  real.txn(putTransaction('leased', 'x', { lease }))
+  const both = [...putTransaction('both1', '1').success, ...putTransaction('both2', '2').success]
   real.txn({ compare: [], success: both, failure: [] })
   real.command({ kind: 'compact', revision: 150 })
   const users = [
@@ -39,7 +39,7 @@ function someStore(): Real {
   return real
 }
 
-function fileOf(real: Real, corruption: (bytes: Uint8Array) => void = () => {}): ByteSource {
+function fileOf(real: Real, corruption: (bytes: Uint8Array) => void = () => {}): RandomAccessFile {
   let data = new Uint8Array(0)
   const steps = writeSnapshot(
     {
@@ -66,7 +66,7 @@ function fileOf(real: Real, corruption: (bytes: Uint8Array) => void = () => {}):
   }
 }
 
-function optionsOf(cluster: ClusterFixture, source: ByteSource, at = 0): RestoreOptions {
+function optionsOf(cluster: ClusterFixture, source: RandomAccessFile, at = 0): RestoreOptions {
   const member = defined(cluster.members[at], 'member')
   return {
     source,
@@ -80,7 +80,7 @@ function optionsOf(cluster: ClusterFixture, source: ByteSource, at = 0): Restore
   }
 }
 
-async function restoreAll(cluster: ClusterFixture, source: ByteSource): Promise<void> {
+async function restoreAll(cluster: ClusterFixture, source: RandomAccessFile): Promise<void> {
   for (const [at, { process }] of cluster.members.entries()) {
     await cluster.settle(restoreSnapshot(process.platform, optionsOf(cluster, source, at)))
   }
@@ -95,18 +95,18 @@ void t.test('three restored members form a new cluster with the same data', asyn
   await cluster.start()
   const leader = await cluster.waitForLeader()
   const client = cluster.client()
-  const all = await cluster.settle(client.range({ key: bytes('\0'), rangeEnd: bytes('\0') }))
+  const all = await cluster.settle(client.range({ key: utf8Bytes('\0'), rangeEnd: utf8Bytes('\0') }))
   t.strictSame(
     all.kvs.map(({ key, value, modRevision, createRevision, version }) => [
-      text(key),
-      text(value),
+      utf8Text(key),
+      utf8Text(value),
       modRevision,
       createRevision,
       version,
     ]),
     liveKeys(real.state).map((key) => {
       const head = real.state.mvcc.head(key)
-      const found = real.range(bytes(key), undefined, 0).lines[0] ?? ''
+      const found = real.range(utf8Bytes(key), undefined, 0).lines[0] ?? ''
       const value = found.slice(key.length + 1, found.indexOf(' create'))
       return [key, value, head.modRevision, head.createRevision, head.version]
     }),
@@ -115,7 +115,7 @@ void t.test('three restored members form a new cluster with the same data', asyn
   const { state } = defined(leader.member, 'leader').inspect.machine
   t.strictSame(state.auth.contents(), real.state.auth.contents())
   t.strictSame(state.keysOfLease(lease), ['leased'])
-  const put = await cluster.settle(client.txn(putOf('new', 'x')))
+  const put = await cluster.settle(client.txn(putTransaction('new', 'x')))
   t.equal(put.revision, all.revision + 1)
 })
 
@@ -128,10 +128,10 @@ void t.test('revisions from the old cluster are reported as compacted', async (t
   const client = cluster.client()
   // Include revisions that the old cluster wrote after the snapshot.
   for (const startRevision of [real.state.mvcc.revision, real.state.mvcc.revision + 500]) {
-    const watch = client.watch({ key: bytes('k1'), startRevision })
+    const watch = client.watch({ key: utf8Bytes('k1'), startRevision })
     await t.rejects(cluster.settle(watch.read()), { code: 'compacted' })
   }
-  const old = client.range({ key: bytes('k1'), revision: real.state.mvcc.revision })
+  const old = client.range({ key: utf8Bytes('k1'), revision: real.state.mvcc.revision })
   await t.rejects(cluster.settle(old), { code: 'compacted' })
 })
 
@@ -141,10 +141,10 @@ void t.test('a watch from the reported revision receives later changes', async (
   await cluster.start()
   await cluster.waitForLeader()
   const client = cluster.client()
-  const { revision } = await cluster.settle(client.range({ key: bytes('k1') }))
-  const watch = client.watch({ key: bytes('k1'), startRevision: revision })
+  const { revision } = await cluster.settle(client.range({ key: utf8Bytes('k1') }))
+  const watch = client.watch({ key: utf8Bytes('k1'), startRevision: revision })
   await cluster.world.run(100)
-  await cluster.settle(client.txn(putOf('k1', 'later')))
+  await cluster.settle(client.txn(putTransaction('k1', 'later')))
   const batch = await cluster.settle(watch.read())
   t.match(batch?.events, [{ kv: { modRevision: revision + 1 } }])
   t.equal(batch?.events.length, 1)
@@ -160,10 +160,10 @@ void t.test('a restored lease expires with its keys, and the state survives a re
   await cluster.restart(leader)
   await cluster.waitForLeader()
   const client = cluster.client()
-  t.equal((await cluster.settle(client.range({ key: bytes('leased') }))).count, 1)
+  t.equal((await cluster.settle(client.range({ key: utf8Bytes('leased') }))).count, 1)
   await cluster.world.run(75_000)
-  t.equal((await cluster.settle(client.range({ key: bytes('leased') }))).count, 0)
-  t.equal((await cluster.settle(client.range({ key: bytes('k1') }))).count, 1)
+  t.equal((await cluster.settle(client.range({ key: utf8Bytes('leased') }))).count, 0)
+  t.equal((await cluster.settle(client.range({ key: utf8Bytes('k1') }))).count, 1)
 })
 
 void t.test(
@@ -188,7 +188,7 @@ void t.test('a directory that is not empty is refused', async (t) => {
   const cluster = new ClusterFixture({ seed: 5n, members: 1 })
   const { process } = defined(cluster.members[0], 'member')
   process.platform.disk.makeDirectory('/data')
-  process.platform.disk.replaceFile('/data/precious', bytes('x'))
+  process.platform.disk.replaceFile('/data/precious', utf8Bytes('x'))
   const restored = restoreSnapshot(process.platform, optionsOf(cluster, fileOf(someStore())))
   await t.rejects(cluster.settle(restored), { message: /\/data: it is not empty \(it holds precious\)/ })
 })
@@ -228,7 +228,7 @@ void t.test('status reports revision, keys and size, and rejects a corrupt file'
 
 /** Restores a member, cuts power at crash point `crashAt`, and describes the outcome of the next start. */
 async function restoreAndCrash(
-  source: ByteSource,
+  source: RandomAccessFile,
   crashAt: number | undefined,
 ): Promise<{ readonly effects: readonly string[]; readonly outcome: string }> {
   const cluster = new ClusterFixture({ seed: 9n, members: 1 })
@@ -253,7 +253,7 @@ async function restoreAndCrash(
     await cluster.restart(member)
     await cluster.waitForLeader()
     const { kvs, revision } = await cluster.settle(
-      cluster.client().range({ key: bytes('\0'), rangeEnd: bytes('\0') }),
+      cluster.client().range({ key: utf8Bytes('\0'), rangeEnd: utf8Bytes('\0') }),
     )
     return { effects: points.effects, outcome: `${kvs.length} keys at ${revision}` }
   } catch (error) {

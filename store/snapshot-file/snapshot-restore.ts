@@ -26,11 +26,11 @@ import { SnapshotEncoder } from '../machine/snapshot-stream.ts'
 import {
   clusterIdOf,
   DataDirectoryError,
-  lockDirectory,
+  lockDataDirectory,
   memberIdOf,
   writeIdentity,
 } from '../server/identity.ts'
-import { BoltReader, type ByteSource } from './bolt-reader.ts'
+import { BoltReader, type RandomAccessFile } from './bolt-reader.ts'
 import { parseRevisionKey, readFacts } from './etcd-schema.ts'
 import { SnapshotRecords } from './snapshot-records.ts'
 import { checkDigest, withoutDigest } from './snapshot-status.ts'
@@ -45,7 +45,7 @@ const pendingBytesMax = 16 * 1024 * 1024
 const waitMs = 5
 
 export interface RestoreOptions {
-  readonly source: ByteSource
+  readonly source: RandomAccessFile
   /** Must not exist, or be empty. */
   readonly directory: string
   /** `level` uses LevelDB in `directory`. */
@@ -62,7 +62,7 @@ export interface RestoreOptions {
   readonly skipHashCheck: boolean
 }
 
-export interface Restored {
+export interface RestoreResult {
   readonly memberId: string
   readonly clusterId: string
   /** The new cluster's revision. */
@@ -73,14 +73,17 @@ export interface Restored {
 type RestorePlatform = Pick<Platform, 'clock' | 'crypto' | 'disk' | 'log' | 'fatal' | 'random'>
 
 /** @throws SnapshotFileError, DataDirectoryError, BackendError or WalError, each with recovery advice */
-export async function restoreSnapshot(platform: RestorePlatform, options: RestoreOptions): Promise<Restored> {
+export async function restoreSnapshot(
+  platform: RestorePlatform,
+  options: RestoreOptions,
+): Promise<RestoreResult> {
   const { directory, name, clusterToken } = options
   const source = options.skipHashCheck
     ? withoutDigest(options.source)
     : complete(checkDigest(platform.crypto, options.source))
   const reader = new BoltReader(source)
   checkEmpty(platform, directory)
-  const lock = lockDirectory(platform.disk, directory)
+  const lock = lockDataDirectory(platform.disk, directory)
   try {
     const counted = await writeState(platform, options, reader)
     const memberId = memberIdOf(platform.crypto, { clusterToken, name })

@@ -5,7 +5,7 @@
 import { crc32c } from '../../lib/platform/encoding/crc32c.ts'
 import type { Crypto } from '../../lib/platform/crypto.ts'
 import { Slice, type Sliced } from '../../lib/platform/async/slices.ts'
-import { BoltReader, type ByteSource, SnapshotFileError } from './bolt-reader.ts'
+import { BoltReader, type RandomAccessFile, SnapshotFileError } from './bolt-reader.ts'
 import { parseRevisionKey } from './etcd-schema.ts'
 import { trailerBytes } from './snapshot-writer.ts'
 
@@ -26,12 +26,12 @@ const chunkBytes = 1024 * 1024
 const sectorBytes = 512
 
 /** Whether the file ends with a digest. */
-export function hasDigest(source: ByteSource): boolean {
+export function hasDigest(source: RandomAccessFile): boolean {
   return source.sizeBytes % sectorBytes === trailerBytes
 }
 
 /** Verifies the digest and returns the file without it. @throws SnapshotFileError */
-export function* checkDigest(crypto: Crypto, source: ByteSource): Sliced<ByteSource> {
+export function* checkDigest(crypto: Crypto, source: RandomAccessFile): Sliced<RandomAccessFile> {
   const sizeBytes = source.sizeBytes - trailerBytes
   if (!hasDigest(source)) {
     throw new SnapshotFileError({
@@ -60,16 +60,16 @@ export function* checkDigest(crypto: Crypto, source: ByteSource): Sliced<ByteSou
 }
 
 /** Strips the digest, if present, without verifying it. */
-export function withoutDigest(source: ByteSource): ByteSource {
+export function withoutDigest(source: RandomAccessFile): RandomAccessFile {
   return hasDigest(source) ? withSize(source, source.sizeBytes - trailerBytes) : source
 }
 
-function withSize(source: ByteSource, sizeBytes: number): ByteSource {
+function withSize(source: RandomAccessFile, sizeBytes: number): RandomAccessFile {
   return { path: source.path, sizeBytes, read: (position, length) => source.read(position, length) }
 }
 
 /** Reads the whole file. @throws SnapshotFileError */
-export function* readSnapshotStatus(crypto: Crypto, source: ByteSource): Sliced<SnapshotStatus> {
+export function* readSnapshotStatus(crypto: Crypto, source: RandomAccessFile): Sliced<SnapshotStatus> {
   const slice = new Slice()
   const isDigested = hasDigest(source)
   const reader = new BoltReader(isDigested ? yield* checkDigest(crypto, source) : source)

@@ -15,11 +15,11 @@ import { FilesError } from '../../lib/platform/files.ts'
 import type { Log } from '../../lib/platform/log.ts'
 import { StoreError } from '../client/store-client.ts'
 import { BackendError } from '../errors.ts'
-import { KeyValue } from '../etcd-protocol/kv.ts'
+import { EtcdKeyValue } from '../etcd-protocol/kv.ts'
 import type { StoreState } from '../machine/apply.ts'
 import type { SnapshotReaderOptions } from '../machine/snapshot-reader.ts'
 import type { RecordId } from '../mvcc/record.ts'
-import { isTombstone, toKeyValue } from '../mvcc/record.ts'
+import { isTombstone, decodeKeyValue } from '../mvcc/record.ts'
 import { readRecord } from '../records/record-source.ts'
 import { BoltWriter } from './bolt-writer.ts'
 import { type BucketName, bucketNames, itemsOf, revisionKey, type SnapshotFacts } from './etcd-schema.ts'
@@ -250,10 +250,10 @@ function* writeKeys(
   for (const recordId of recordIds) {
     const record = read(recordId)
     const isDeleted = isTombstone(record)
-    const keyValue = toKeyValue(record)
+    const keyValue = decodeKeyValue(record)
     writer.put(
       revisionKey(recordId, isDeleted),
-      KeyValue.encode(isDeleted ? { key: keyValue.key } : keyValue),
+      EtcdKeyValue.encode(isDeleted ? { key: keyValue.key } : keyValue),
     )
     yield record.length + recordOverheadBytes
   }

@@ -24,7 +24,8 @@ export async function ensureSelfSigned(
   }
   const certificates = await import('../../lib/platform/node/certificates.ts')
   const exists = files.exists(paths.certificate) && files.exists(paths.key)
-  if (exists && certificates.expiryMs(files.readText(paths.certificate)) - nowMs > renewBeforeMs) return paths
+  if (exists && certificates.certificateNotAfterMs(files.readText(paths.certificate)) - nowMs > renewBeforeMs)
+    return paths
   files.makeDirectory(directory, { mode: 0o700 })
   const isIp = (host: string) => host.includes(':') || /^[\d.]+$/.test(host)
   const pair = await certificates.createSelfSigned({

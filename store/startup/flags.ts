@@ -163,21 +163,21 @@ function addUrlFlags(command: Command): void {
     .option(
       '--listen-client-urls <urls>',
       'URLs to listen on for clients (default: http://localhost:2379)',
-      parseUrls,
+      parseUrlsFlag,
     )
-    .option('--advertise-client-urls <urls>', 'client URLs to advertise', parseUrls)
-    .option('--listen-client-http-urls <urls>', 'additional URLs to listen on for clients', parseUrls)
+    .option('--advertise-client-urls <urls>', 'client URLs to advertise', parseUrlsFlag)
+    .option('--listen-client-http-urls <urls>', 'additional URLs to listen on for clients', parseUrlsFlag)
     .option(
       '--listen-peer-urls <urls>',
       'URLs to listen on for peers (default: http://localhost:2380)',
-      parseUrls,
+      parseUrlsFlag,
     )
-    .option('--initial-advertise-peer-urls <urls>', 'peer URLs to advertise', parseUrls)
-    .option('--listen-metrics-urls <urls>', 'additional URLs for /metrics and /health', parseUrls)
+    .option('--initial-advertise-peer-urls <urls>', 'peer URLs to advertise', parseUrlsFlag)
+    .option('--listen-metrics-urls <urls>', 'additional URLs for /metrics and /health', parseUrlsFlag)
     .option(
       '--initial-cluster <name=url,…>',
       'all initial members, including this one (default: only this one)',
-      parseMembers,
+      parseInitialCluster,
     )
     .addOption(
       new Option('--initial-cluster-state <state>', 'start a new cluster or join an existing one')
@@ -243,7 +243,7 @@ export function parseStoreUrl(text: string): StoreUrl {
 }
 
 /** Parses comma-separated URLs. */
-export function parseUrls(text: string): readonly StoreUrl[] {
+export function parseUrlsFlag(text: string): readonly StoreUrl[] {
   return text
     .split(',')
     .filter((part) => part !== '')
@@ -251,7 +251,7 @@ export function parseUrls(text: string): readonly StoreUrl[] {
 }
 
 /** `m1=http://127.0.0.1:2380,…`. */
-export function parseMembers(text: string): StoreFlags['initialCluster'] {
+export function parseInitialCluster(text: string): StoreFlags['initialCluster'] {
   return text.split(',').map((entry) => {
     const at = entry.indexOf('=')
     if (at < 1) throw new InvalidArgumentError(`expected <name>=https://<ip>:<port>, found ${entry}.`)

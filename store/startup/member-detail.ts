@@ -2,7 +2,7 @@
 import type { RaftActivity } from '../../raft/index.ts'
 import type { MemberStatus } from '../client/index.ts'
 import type { StoreMember } from '../index.ts'
-import type { PeerProbes, SilentPeers } from './peer-probes.ts'
+import type { PeerProbes, PeerSilences } from './peer-probes.ts'
 
 export type MemberDetail = MemberStatus & {
   readonly activity?: RaftActivity
@@ -12,7 +12,7 @@ export type MemberDetail = MemberStatus & {
   /** On a leader, the ids of the peers that are not in the state `replicate`. Undefined before 0.6.0. */
   readonly behind?: readonly string[] | undefined
   /** The voters that do not answer this member's probes. Undefined on a leader, and before 0.7.0. */
-  readonly silentPeers?: SilentPeers | undefined
+  readonly silentPeers?: PeerSilences | undefined
 }
 
 export function detailOf(member: StoreMember, probes?: PeerProbes): MemberDetail {

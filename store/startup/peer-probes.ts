@@ -10,7 +10,7 @@ import type { MemberId, RaftNode } from '../../raft/index.ts'
 import { packCells } from '../cells.ts'
 
 /** By member id. `pending` means that it is too early to tell. Peers that have just responded are absent. */
-export type SilentPeers = Readonly<Record<string, 'pending' | 'unreachable'>>
+export type PeerSilences = Readonly<Record<string, 'pending' | 'unreachable'>>
 
 type Probed =
   | { readonly kind: 'responded'; readonly atMs: number }
@@ -37,7 +37,7 @@ export class PeerProbes {
   }
 
   /** Sends the probes that are due. Returns undefined on a leader, whose followers probe its links. */
-  poll(): SilentPeers | undefined {
+  poll(): PeerSilences | undefined {
     const { id, standing } = this.#raft
     const { leaderId, confState } = standing
     const peers = leaderId === id ? [] : confState.voters.filter((peer) => peer !== id)

@@ -3,13 +3,13 @@ import t from 'tap'
 import { CliError } from '../../lib/component/cli-error.ts'
 import { defineFlags, type StoreFlags } from './flags.ts'
 import { ignoredFlagWarnings } from './ignored-flags.ts'
-import { type StoreSettings, settingsOf } from './settings.ts'
+import { type StoreSettings, storeSettingsOf } from './settings.ts'
 
 /** The settings for a command line. */
 function settings(...args: string[]): StoreSettings {
   const command = defineFlags(new Command().exitOverride().configureOutput({ writeErr: () => {} }))
   command.parse(args, { from: 'user' })
-  return settingsOf(command.opts<StoreFlags>(), '/work')
+  return storeSettingsOf(command.opts<StoreFlags>(), '/work')
 }
 
 /** The error message for a command line. */

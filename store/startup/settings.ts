@@ -56,7 +56,7 @@ const isIp = (host: string): boolean => host.includes(':') || /^\d+(\.\d+){3}$/.
 const isUnspecified = ({ address }: StoreUrl): boolean => ['0.0.0.0', '::', ''].includes(address.host)
 
 /** Maps `localhost` to 127.0.0.1 and rejects other hostnames (etcd `checkBindURLs`). */
-function bound(url: StoreUrl): StoreUrl {
+function bindUrlOf(url: StoreUrl): StoreUrl {
   const { host, port } = url.address
   if (host === 'localhost') return { ...url, address: { host: '127.0.0.1', port } }
   if (!isIp(host)) throw refuse(`expected IP in URL for binding (${formatUrl(url)})`)
@@ -64,13 +64,13 @@ function bound(url: StoreUrl): StoreUrl {
 }
 
 /** A relative `--data-dir` is resolved against `cwd`. @throws CliError E_USAGE */
-export function settingsOf(flags: StoreFlags, cwd: string): StoreSettings {
+export function storeSettingsOf(flags: StoreFlags, cwd: string): StoreSettings {
   const listenClients = [
     ...(flags.listenClientUrls ?? [localUrl(2379)]),
     ...(flags.listenClientHttpUrls ?? []),
-  ].map(bound)
-  const listenPeers = (flags.listenPeerUrls ?? [localUrl(2380)]).map(bound)
-  const listenMetrics = (flags.listenMetricsUrls ?? []).map(bound)
+  ].map(bindUrlOf)
+  const listenPeers = (flags.listenPeerUrls ?? [localUrl(2380)]).map(bindUrlOf)
+  const listenMetrics = (flags.listenMetricsUrls ?? []).map(bindUrlOf)
   if (listenClients.length === 0) throw refuse('--listen-client-urls is empty')
   const [listenPeer] = listenPeers
   if (listenPeer === undefined) throw refuse('--listen-peer-urls is empty')

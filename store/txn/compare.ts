@@ -4,7 +4,7 @@
  */
 import { unreachable } from '../../lib/platform/assert.ts'
 import { Slice, type Sliced } from '../../lib/platform/async/slices.ts'
-import type { Compare, Operation, TxnRequest } from '../client/store-client.ts'
+import type { Compare, TxnOperation, TxnRequest } from '../client/store-client.ts'
 import { toKeyRange, toKeyText } from '../mvcc/key.ts'
 import type { KeyHead, Mvcc } from '../mvcc/mvcc.ts'
 import { recordValue } from '../mvcc/record.ts'
@@ -12,7 +12,7 @@ import { recordValue } from '../mvcc/record.ts'
 /** The branch of a transaction that runs. */
 export interface Branch {
   readonly succeeded: boolean
-  readonly operations: readonly Operation[]
+  readonly operations: readonly TxnOperation[]
   /** The chosen branch of each nested transaction, in order. */
   readonly nested: readonly Branch[]
 }

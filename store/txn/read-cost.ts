@@ -1,12 +1,12 @@
 /** Estimates from the index what a transaction would read, before any value is touched. */
 import { complete, itemBytes } from '../../lib/platform/async/slices.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
-import type { Operation, TxnRequest } from '../client/store-client.ts'
-import { Refusal } from '../errors.ts'
+import type { TxnOperation, TxnRequest } from '../client/store-client.ts'
+import { StoreRefusal } from '../errors.ts'
 import { toKeyRange } from '../mvcc/key.ts'
 import type { Mvcc } from '../mvcc/mvcc.ts'
 import { type Branch, chooseBranch } from './compare.ts'
-import { isWithin, plainOf } from './read-range.ts'
+import { matchesRevisionFilters, pageRequestOf } from './read-range.ts'
 import { isSortedOrFiltered, type PagedRange } from './txn-codec.ts'
 
 /** The most bytes that one turn of the event loop may scan, including the fixed cost of each key. */
@@ -16,7 +16,9 @@ const headBytes = 42
 
 /** Whether the compares and ranges of either branch cover too much for one turn of the event loop. */
 export function isLongScan(mvcc: Mvcc, request: TxnRequest): boolean {
-  const ranges = rangesOf(operationsOf(request)).map((one) => (isSortedOrFiltered(one) ? plainOf(one) : one))
+  const ranges = rangesOf(operationsOf(request)).map((one) =>
+    isSortedOrFiltered(one) ? pageRequestOf(one) : one,
+  )
   return exceeds(mvcc, [...comparesOf(request), ...ranges], scanBytesMax, itemBytes)
 }
 
@@ -26,10 +28,10 @@ export function isLongScan(mvcc: Mvcc, request: TxnRequest): boolean {
  * @throws Refusal
  */
 export function checkTxnReads(mvcc: Mvcc, request: TxnRequest, bytesMax: number): void {
-  const mayReadMuch = (one: Operation): boolean =>
+  const mayReadMuch = (one: TxnOperation): boolean =>
     one.type === 'txn' || (one.type === 'range' && !!one.rangeEnd?.length)
   if (!request.success.some(mayReadMuch) && !request.failure.some(mayReadMuch)) return
-  const chosen = ({ operations, nested }: Branch): readonly Operation[] => [
+  const chosen = ({ operations, nested }: Branch): readonly TxnOperation[] => [
     ...operations,
     ...nested.flatMap(chosen),
   ]
@@ -38,20 +40,20 @@ export function checkTxnReads(mvcc: Mvcc, request: TxnRequest, bytesMax: number)
   if (exceeds(mvcc, rangesOf(operations), bytesMax, 0)) throw readsTooMuch(bytesMax)
 }
 
-export function readsTooMuch(bytesMax: number): Refusal {
-  return new Refusal(
+export function readsTooMuch(bytesMax: number): StoreRefusal {
+  return new StoreRefusal(
     'invalid-argument',
     `the transaction reads more than ${bytesMax} bytes; use smaller ranges or set a limit`,
   )
 }
 
-function operationsOf({ success, failure }: TxnRequest): readonly Operation[] {
+function operationsOf({ success, failure }: TxnRequest): readonly TxnOperation[] {
   return [...success, ...failure].flatMap((one) =>
     one.type === 'txn' ? [one, ...operationsOf(one.request)] : one,
   )
 }
 
-function rangesOf(operations: readonly Operation[]): readonly PagedRange[] {
+function rangesOf(operations: readonly TxnOperation[]): readonly PagedRange[] {
   return operations.map((one) => (one.type === 'range' && !one.countOnly ? one : undefined)).filter(isDefined)
 }
 
@@ -67,7 +69,7 @@ function exceeds(mvcc: Mvcc, ranges: readonly PagedRange[], bytesMax: number, ex
   return ranges.some((range) => {
     let left = range.limit || Number.POSITIVE_INFINITY
     mvcc.visitLive(toKeyRange(range.key, range.rangeEnd), (key, newest) => {
-      if (!isWithin(range, newest)) return true
+      if (!matchesRevisionFilters(range, newest)) return true
       bytes += extraBytes + (range.keysOnly ? headBytes + key.length : newest.sizeBytes)
       left -= 1
       return left > 0 && bytes <= bytesMax

@@ -8,7 +8,7 @@ import {
   sortInSlices,
 } from '../../lib/platform/async/slices.ts'
 import type { RangeSort } from '../client/store-client.ts'
-import { Refusal } from '../errors.ts'
+import { StoreRefusal } from '../errors.ts'
 import { fromKeyText, toKeyRange } from '../mvcc/key.ts'
 import type { Mvcc, RangeQuery, RangeResult } from '../mvcc/mvcc.ts'
 import {
@@ -24,13 +24,13 @@ import { isSortedOrFiltered, type PagedRange } from './txn-codec.ts'
 /** @throws Refusal `compacted`, `future-revision` */
 export function checkRevision(mvcc: Mvcc, revision: number): void {
   if (revision > mvcc.revision) {
-    throw new Refusal(
+    throw new StoreRefusal(
       'future-revision',
       `revision ${revision} is in the future; the current revision is ${mvcc.revision}`,
     )
   }
   if (revision > 0 && revision < mvcc.compactRevision) {
-    throw new Refusal(
+    throw new StoreRefusal(
       'compacted',
       `revision ${revision} was compacted; history starts at ${mvcc.compactRevision}`,
       { revision: mvcc.compactRevision },
@@ -44,13 +44,13 @@ export function checkRevision(mvcc: Mvcc, revision: number): void {
  */
 export function readRange(mvcc: Mvcc, request: PagedRange, bytesMax?: number): RangeResult {
   if (!isSortedOrFiltered(request)) return mvcc.range(toQuery(request, bytesMax))
-  const all = mvcc.range(toQuery(plainOf(request)))
+  const all = mvcc.range(toQuery(pageRequestOf(request)))
   return complete(arrangeRange(request, all))
 }
 
 /** As `readRange`, without a page size. Nothing may change the key space until it ends. */
 export function* readWholeRange(mvcc: Mvcc, request: PagedRange, slice: Slice): Sliced<RangeResult> {
-  const plain = plainOf(request)
+  const plain = pageRequestOf(request)
   if (plain !== request && !request.keysOnly && request.sort?.target !== 'value') {
     // The index is enough to sort and filter the keys, so values are read only for the keys that are chosen.
     const chosen = yield* readWholeRange(mvcc, { ...request, keysOnly: true }, slice)
@@ -86,7 +86,7 @@ export function* readWholeRange(mvcc: Mvcc, request: PagedRange, slice: Slice): 
 }
 
 /** Returns the request used for each page. Sorting, filtering and the limit apply to the combined result. */
-export function plainOf(request: PagedRange): PagedRange {
+export function pageRequestOf(request: PagedRange): PagedRange {
   if (!isSortedOrFiltered(request)) return request
   const { key, rangeEnd, revision, countOnly, keysOnly, sort } = request
   return {
@@ -108,7 +108,8 @@ export function* arrangeRange(
   let found: Sortable[] = []
   for (const record of all.records) {
     const fields = recordFields(record)
-    if (isWithin(request, fields)) found.push({ record, rank: rankOf(fields, sort, found.length) })
+    if (matchesRevisionFilters(request, fields))
+      found.push({ record, rank: rankOf(fields, sort, found.length) })
     if (slice.isSpent()) yield
   }
   // The records are in key order, and ties stay in that order.
@@ -134,7 +135,7 @@ function toQuery(request: PagedRange, bytesMax?: number): RangeQuery {
   }
 }
 
-export function isWithin(
+export function matchesRevisionFilters(
   request: PagedRange,
   { modRevision, createRevision }: Pick<RecordFields, 'modRevision' | 'createRevision'>,
 ): boolean {

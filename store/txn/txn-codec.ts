@@ -11,10 +11,10 @@
  *
  * The first cell is the format. Format 1 is a subset of format 2 and is read in the same way.
  */
-import { showValue } from '../../lib/platform/encoding/msgpack.ts'
+import { describeDecoded } from '../../lib/platform/encoding/msgpack.ts'
 import { packCells, unpackCells } from '../cells.ts'
-import type { Compare, Operation, RangeRequest, TxnRequest } from '../client/store-client.ts'
-import { Refusal } from '../errors.ts'
+import type { Compare, TxnOperation, RangeRequest, TxnRequest } from '../client/store-client.ts'
+import { StoreRefusal } from '../errors.ts'
 import {
   parseBytes,
   parseCount,
@@ -48,7 +48,7 @@ function compareCells(compare: Compare): readonly unknown[] {
   return rangeEnd === undefined ? cells : [...cells, rangeEnd]
 }
 
-function operationCells(operation: Operation): readonly unknown[] {
+function operationCells(operation: TxnOperation): readonly unknown[] {
   switch (operation.type) {
     case 'put': {
       const { key, value, lease, prevKv, ignoreValue, ignoreLease } = operation
@@ -103,14 +103,14 @@ export type PagedRange = RangeRequest & { readonly skipsCount?: boolean }
 export function decodeTxn(bytes: Uint8Array): TxnRequest {
   const cells = unpackCells(bytes, 'a transaction')
   if (cells[0] !== format && cells[0] !== 1) {
-    throw new Refusal('invalid-argument', `unknown transaction format ${showValue(cells[0])}`)
+    throw new StoreRefusal('invalid-argument', `unknown transaction format ${describeDecoded(cells[0])}`)
   }
   return parseTxn(cells, 0)
 }
 
 function parseTxn(cells: readonly unknown[], depth: number): TxnRequest {
   if (depth > depthMax) {
-    throw new Refusal('too-many-operations', `transactions are nested deeper than ${depthMax}`)
+    throw new StoreRefusal('too-many-operations', `transactions are nested deeper than ${depthMax}`)
   }
   const operation = (value: unknown) => parseOperation(value, depth)
   return {
@@ -124,8 +124,8 @@ function parseCompare(value: unknown): Compare {
   const cells = parseList(value, 'compare')
   const operator = operators[parseCount(cells[1], 'compare.operator')]
   const target = targets[parseCount(cells[2], 'compare.target')]
-  if (operator === undefined) throw new Refusal('invalid-argument', 'unknown compare.operator')
-  if (target === undefined) throw new Refusal('invalid-argument', 'unknown compare.target')
+  if (operator === undefined) throw new StoreRefusal('invalid-argument', 'unknown compare.operator')
+  if (target === undefined) throw new StoreRefusal('invalid-argument', 'unknown compare.target')
   const key = parseBytes(cells[0], 'compare.key')
   const rangeEnd = parseOptionalBytes(cells[4], 'compare.rangeEnd')
   switch (target) {
@@ -142,7 +142,7 @@ function parseLeaseOrNone(value: unknown): string {
   return value === '0000000000000000' ? value : parseLeaseId(value, 'compare.value')
 }
 
-function parseOperation(value: unknown, depth: number): Operation {
+function parseOperation(value: unknown, depth: number): TxnOperation {
   const cells = parseList(value, 'operation')
   switch (cells[0]) {
     case 0:
@@ -167,7 +167,7 @@ function parseOperation(value: unknown, depth: number): Operation {
     case 3:
       return { type: 'txn', request: parseTxn(cells, depth + 1) }
     default:
-      throw new Refusal('invalid-argument', `unknown operation ${showValue(cells[0])}`)
+      throw new StoreRefusal('invalid-argument', `unknown operation ${describeDecoded(cells[0])}`)
   }
 }
 
@@ -197,7 +197,7 @@ function parseSortAndFilters(cells: readonly unknown[]): Partial<RangeRequest> {
   const order = sortOrders[parseCount(cells[0], 'range.sort.order')]
   const target = sortTargets[parseCount(cells[1], 'range.sort.target')]
   if (order === undefined || target === undefined) {
-    throw new Refusal('invalid-sort-option', 'unknown sort order or target')
+    throw new StoreRefusal('invalid-sort-option', 'unknown sort order or target')
   }
   return { ...bounds, sort: { order, target } }
 }

@@ -5,8 +5,8 @@
  */
 import { defined, unreachable } from '../../lib/platform/assert.ts'
 import { complete, itemBytes, Slice, type Sliced } from '../../lib/platform/async/slices.ts'
-import type { Operation, TxnRequest } from '../client/store-client.ts'
-import { Refusal } from '../errors.ts'
+import type { TxnOperation, TxnRequest } from '../client/store-client.ts'
+import { StoreRefusal } from '../errors.ts'
 import { toKeyRange, toKeyText } from '../mvcc/key.ts'
 import type { Mvcc, RangeResult, RevisionChanges } from '../mvcc/mvcc.ts'
 import { describeKey, type RecordId, recordValue } from '../mvcc/record.ts'
@@ -98,7 +98,8 @@ function readBranch(mvcc: Mvcc, branch: Branch, budget: ReadBudget): readonly Op
       nested += 1
       return { type: 'txn', succeeded: inner.succeeded, results: readBranch(mvcc, inner, budget) }
     }
-    if (operation.type !== 'range') throw new Refusal('invalid-argument', 'a read-only transaction writes')
+    if (operation.type !== 'range')
+      throw new StoreRefusal('invalid-argument', 'a read-only transaction writes')
     return { type: 'range', revision: mvcc.revision, ...budget.read(mvcc, operation) }
   })
 }
@@ -112,7 +113,7 @@ class ReadBudget {
   }
 
   /** @throws Refusal */
-  read(mvcc: Mvcc, request: Extract<Operation, { type: 'range' }>): RangeResult {
+  read(mvcc: Mvcc, request: Extract<TxnOperation, { type: 'range' }>): RangeResult {
     const range = readRange(mvcc, request, this.#bytesMax - this.#bytes + 1)
     for (const record of range.records) this.#bytes += record.length
     const isTruncated = range.more && range.records.length !== request.limit
@@ -130,16 +131,16 @@ function checkBranch(state: TxnState, branch: Branch): void {
   for (const inner of branch.nested) checkBranch(state, inner)
 }
 
-type Put = Extract<Operation, { type: 'put' }>
+type Put = Extract<TxnOperation, { type: 'put' }>
 
 function checkPut({ mvcc, leases }: TxnState, { key, lease, ignoreValue, ignoreLease }: Put): void {
   if (lease !== undefined && !leases.has(lease)) {
-    throw new Refusal('lease-not-found', `lease ${lease} does not exist; it may have expired`)
+    throw new StoreRefusal('lease-not-found', `lease ${lease} does not exist; it may have expired`)
   }
   if (!ignoreValue && !ignoreLease) return
   const text = toKeyText(key)
   if (mvcc.head(text).version === 0) {
-    throw new Refusal(
+    throw new StoreRefusal(
       'key-not-found',
       `key ${describeKey(text)} does not exist, so its value or lease cannot be kept`,
     )
@@ -174,7 +175,7 @@ function* runBranch(run: Run, branch: Branch, results: OperationOutcome[]): Slic
 
 function* runOnRange(
   { mvcc, wantsResults, slice, unread }: Run,
-  operation: Extract<Operation, { type: 'delete' | 'range' }>,
+  operation: Extract<TxnOperation, { type: 'delete' | 'range' }>,
 ): Sliced<OperationOutcome> {
   switch (operation.type) {
     case 'delete': {
@@ -225,7 +226,7 @@ function runPut({ mvcc, wantsResults }: Run, operation: Put): Uint8Array | undef
 }
 
 /** Deletes the keys of a revoked or expired lease at one revision. */
-export function* deleteKeys(
+export function* deleteLeaseKeys(
   mvcc: Mvcc,
   keys: readonly string[],
   slice: Slice,

@@ -2,8 +2,8 @@
  * Pure validation of transactions: limits and duplicate keys. It runs before proposing, and again without the
  * per-member limits at apply time. Source: etcd v3rpc/key.go `checkTxnRequest`, `checkIntervals`.
  */
-import type { Operation, RangeRequest, TxnRequest } from '../client/store-client.ts'
-import { Refusal } from '../errors.ts'
+import type { TxnOperation, RangeRequest, TxnRequest } from '../client/store-client.ts'
+import { StoreRefusal } from '../errors.ts'
 import { isInRange, type KeyRange, toKeyRange, toKeyText } from '../mvcc/key.ts'
 import { describeKey } from '../mvcc/record.ts'
 
@@ -29,7 +29,7 @@ export const requestBytesMax = 1.5 * 1024 * 1024
 /** @throws Refusal `request-too-large` */
 export function checkRequestSize(sizeBytes: number, bytesMax = requestBytesMax): void {
   if (sizeBytes > bytesMax) {
-    throw new Refusal(
+    throw new StoreRefusal(
       'request-too-large',
       `the request has ${sizeBytes} bytes, but the limit is ${bytesMax}; send smaller values`,
     )
@@ -46,7 +46,7 @@ export function checkTxn(request: TxnRequest, limits = defaultTxnLimits): void {
   if (mayWriteTwice(request.failure)) checkWrites(request.failure)
 }
 
-function mayWriteTwice(operations: readonly Operation[]): boolean {
+function mayWriteTwice(operations: readonly TxnOperation[]): boolean {
   return operations.length > 1 || operations[0]?.type === 'txn'
 }
 
@@ -55,20 +55,20 @@ function checkLists(request: TxnRequest, limit: number, all: { left: number }): 
   const most = Math.max(compare.length, success.length, failure.length)
   all.left -= success.length + failure.length
   if (most > limit) {
-    throw new Refusal(
+    throw new StoreRefusal(
       'too-many-operations',
       `the transaction has ${most} operations in one list, but at most ${limit} are allowed`,
     )
   }
   if (all.left < 0) {
-    throw new Refusal('too-many-operations', 'the nested transactions have too many operations in total')
+    throw new StoreRefusal('too-many-operations', 'the nested transactions have too many operations in total')
   }
   for (const { key } of compare) checkKey(key)
   for (const operation of success) checkOperation(operation, limit - most, all)
   for (const operation of failure) checkOperation(operation, limit - most, all)
 }
 
-function checkOperation(operation: Operation, limit: number, all: { left: number }): void {
+function checkOperation(operation: TxnOperation, limit: number, all: { left: number }): void {
   if (operation.type === 'txn') {
     checkLists(operation.request, limit, all)
     return
@@ -76,20 +76,20 @@ function checkOperation(operation: Operation, limit: number, all: { left: number
   checkKey(operation.key)
   if (operation.type !== 'put') return
   if (operation.ignoreValue && operation.value.length > 0) {
-    throw new Refusal('value-provided', 'a put with ignoreValue must not have a value')
+    throw new StoreRefusal('value-provided', 'a put with ignoreValue must not have a value')
   }
   if (operation.ignoreLease && operation.lease !== undefined) {
-    throw new Refusal('lease-provided', 'a put with ignoreLease must not have a lease')
+    throw new StoreRefusal('lease-provided', 'a put with ignoreLease must not have a lease')
   }
 }
 
 /** @throws Refusal `key-not-provided` */
-export function checkRange(request: RangeRequest): void {
+export function checkRangeRequest(request: RangeRequest): void {
   checkKey(request.key)
 }
 
 function checkKey(key: Uint8Array): void {
-  if (key.length === 0) throw new Refusal('key-not-provided', 'key is not provided')
+  if (key.length === 0) throw new StoreRefusal('key-not-provided', 'key is not provided')
 }
 
 /** The keys and ranges that a list of operations may write, including nested ones. */
@@ -104,7 +104,7 @@ const none: Writes = { puts: new Set(), deletes: [] }
  * Rejects a list that could write a key twice. The branches of a nested transaction are mutually exclusive,
  * so both may put the same key.
  */
-function checkWrites(operations: readonly Operation[]): Writes {
+function checkWrites(operations: readonly TxnOperation[]): Writes {
   if (operations.length <= 1 && operations[0]?.type !== 'txn') return writesOfOne(operations[0])
   const deletes = operations
     .filter((operation) => operation.type === 'delete')
@@ -117,7 +117,7 @@ function checkWrites(operations: readonly Operation[]): Writes {
   return writes
 }
 
-function writesOfOne(operation: Operation | undefined): Writes {
+function writesOfOne(operation: TxnOperation | undefined): Writes {
   if (operation?.type === 'put') return { puts: new Set([toKeyText(operation.key)]), deletes: [] }
   if (operation?.type !== 'delete') return none
   return { puts: none.puts, deletes: [toKeyRange(operation.key, operation.rangeEnd)] }
@@ -134,7 +134,7 @@ function checkNested(request: TxnRequest, into: Writes): void {
 function addPut(into: Writes, key: string, exempt: ReadonlySet<string>): void {
   const isTwice = into.puts.has(key) && !exempt.has(key)
   if (isTwice || into.deletes.some((range) => isInRange(range, key))) {
-    throw new Refusal('duplicate-key', `key ${describeKey(key)} is written twice in one transaction`)
+    throw new StoreRefusal('duplicate-key', `key ${describeKey(key)} is written twice in one transaction`)
   }
   into.puts.add(key)
 }
@@ -144,7 +144,7 @@ export function isReadOnly(request: TxnRequest): boolean {
   return request.success.every(readsOnly) && request.failure.every(readsOnly)
 }
 
-function readsOnly(operation: Operation): boolean {
+function readsOnly(operation: TxnOperation): boolean {
   return operation.type === 'range' || (operation.type === 'txn' && isReadOnly(operation.request))
 }
 
@@ -153,6 +153,6 @@ export function hasPut(request: TxnRequest): boolean {
   return request.success.some(puts) || request.failure.some(puts)
 }
 
-function puts(operation: Operation): boolean {
+function puts(operation: TxnOperation): boolean {
   return operation.type === 'put' || (operation.type === 'txn' && hasPut(operation.request))
 }

@@ -14,7 +14,7 @@ import type { RecordId } from '../mvcc/record.ts'
  * The size limit for changes that the backend already has. The newest revision is always kept. The limit is
  * small so that, under load, records are freed while still in V8's young generation.
  */
-export const logBytesMax = tunable('change log bytes', 512 * 1024, [0, 600])
+export const changeLogBytesMax = tunable('change log bytes', 512 * 1024, [0, 600])
 /** The ring's size is always a power of two. */
 const initialRevisions = tunable('change log slots', 1_024, [2])
 
@@ -55,7 +55,7 @@ export class ChangeLog {
 
   /** Evicts down to the limit. Call once the backend has all buffered changes. */
   stored(): void {
-    while (this.#first < this.#last && this.#bytes > logBytesMax()) this.#dropFirst()
+    while (this.#first < this.#last && this.#bytes > changeLogBytesMax()) this.#dropFirst()
   }
 
   #dropFirst(): void {

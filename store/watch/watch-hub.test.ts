@@ -3,16 +3,16 @@ import t from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import type { StoreError } from '../client/store-client.ts'
-import { bytes } from '../cluster.fixture.ts'
+import { utf8Bytes } from '../cluster.fixture.ts'
 import { isInRange, type KeyRange, toKeyText } from '../mvcc/key.ts'
 import { Real } from '../mvcc/real.fixture.ts'
-import type { Change } from '../mvcc/mvcc.ts'
-import { isTombstone, backendKeyOf, recordKeyText, recordValue, toKeyValue } from '../mvcc/record.ts'
+import type { RecordChange } from '../mvcc/mvcc.ts'
+import { isTombstone, backendKeyOf, recordKeyText, recordValue, decodeKeyValue } from '../mvcc/record.ts'
 import {
   type OutgoingBatch,
   WatchHub,
-  type Watcher,
-  type WatchOptions,
+  type StoreWatcher,
+  type HubWatchOptions,
   type WatchSource,
 } from './watch-hub.ts'
 
@@ -46,7 +46,7 @@ class Fixture {
   #changesAt(revision: number) {
     this.scanned += 1
     const { mvcc } = this.real.state
-    const changes: Change[] = []
+    const changes: RecordChange[] = []
     for (let sub = 0; ; sub += 1) {
       const record = this.real.records.get(toKeyText(backendKeyOf({ main: revision, sub })))
       if (!record) break
@@ -63,8 +63,8 @@ class Fixture {
       compare: [],
       success: writes.map(([key, value]) =>
         value === ''
-          ? { type: 'delete', key: bytes(key) }
-          : { type: 'put', key: bytes(key), value: bytes(value) },
+          ? { type: 'delete', key: utf8Bytes(key) }
+          : { type: 'put', key: utf8Bytes(key), value: utf8Bytes(value) },
       ),
       failure: [],
     })
@@ -76,7 +76,7 @@ class Fixture {
     for (let i = 0; i < 4; i += 1) this.real.removeGarbage(100)
   }
 
-  watch(range: KeyRange, startRevision: number, options?: Partial<WatchOptions>): Reader {
+  watch(range: KeyRange, startRevision: number, options?: Partial<HubWatchOptions>): Reader {
     return new Reader(this.hub, {
       range,
       startRevision,
@@ -88,12 +88,12 @@ class Fixture {
 }
 
 class Reader {
-  readonly watcher: Watcher
+  readonly watcher: StoreWatcher
   readonly batches: OutgoingBatch[] = []
   isReady = true
   error: StoreError | undefined
 
-  constructor(hub: WatchHub, options: WatchOptions) {
+  constructor(hub: WatchHub, options: HubWatchOptions) {
     this.watcher = hub.add(options, {
       isReady: () => this.isReady,
       deliver: (batch) => this.batches.push(batch),
@@ -106,7 +106,7 @@ class Reader {
   get lines(): readonly string[] {
     return this.batches.flatMap(({ events }) =>
       events.map(({ record, previous }) => {
-        const kv = toKeyValue(record)
+        const kv = decodeKeyValue(record)
         const type = isTombstone(record) ? 'delete' : 'put'
         const before = previous ? ` was ${toKeyText(recordValue(previous))}` : ''
         return `${kv.modRevision} ${type} ${toKeyText(kv.key)}=${toKeyText(kv.value)}${before}`
@@ -338,7 +338,7 @@ void t.test('a change compacted in the same turn is still delivered with its pre
   fixture.hub.pump()
   fixture.change([['k', '1']])
   const before = fixture.real.changes.length
-  fixture.real.txn({ compare: [], success: [{ type: 'delete', key: bytes('k') }], failure: [] })
+  fixture.real.txn({ compare: [], success: [{ type: 'delete', key: utf8Bytes('k') }], failure: [] })
   fixture.real.command({ kind: 'compact', revision: 3 })
   fixture.hub.publish(fixture.real.changes.slice(before))
   t.same(reader.lines, ['2 put k=1', '3 delete k= was 1'])
@@ -423,7 +423,7 @@ function checkReader(reader: Reader, history: readonly Seen[]): void {
   for (const { revision, events } of reader.batches) {
     if (revision < reported) throw new Error(`progress went back from ${reported} to ${revision}`)
     for (const { record } of events) {
-      const mod = toKeyValue(record).modRevision
+      const mod = decodeKeyValue(record).modRevision
       if (mod <= reported || mod > revision)
         throw new Error(`event of ${mod} in a batch up to ${revision} after ${reported}`)
       found.push(`${mod} ${recordKeyText(record)}`)

@@ -21,7 +21,7 @@ import { itemBytes, Slice, type Sliced } from '../../lib/platform/async/slices.t
 import { tunable } from '../../lib/platform/instrumentation/tunable.ts'
 import { StoreError } from '../client/store-client.ts'
 import { isInRange, type KeyRange } from '../mvcc/key.ts'
-import type { Change, RevisionChanges } from '../mvcc/mvcc.ts'
+import type { RecordChange, RevisionChanges } from '../mvcc/mvcc.ts'
 import { isTombstone, type RecordId } from '../mvcc/record.ts'
 
 /** The history that watchers read. */
@@ -29,7 +29,7 @@ export interface WatchSource {
   readonly revision: number
   readonly compactRevision: number
   /** The changes of a revision in [compactRevision, revision], from memory or the backend. */
-  changesAt(revision: number): { readonly changes: Iterable<Change> }
+  changesAt(revision: number): { readonly changes: Iterable<RecordChange> }
   /** A record that has not been compacted. */
   recordAt(recordId: RecordId): Uint8Array
 }
@@ -64,7 +64,7 @@ export interface WatchSink {
   readonly end: (error: StoreError) => void
 }
 
-export interface WatchOptions {
+export interface HubWatchOptions {
   readonly range: KeyRange
   /** First revision to deliver. */
   readonly startRevision: number
@@ -82,8 +82,8 @@ const pumpRevisionsMax = tunable('watch batch revisions', 1000, [1, 3])
 const pumpBytesMax = tunable('watch batch bytes', 512 * 1024, [1, 300])
 const publishBytesMax = 4 * 1024 * 1024
 
-export class Watcher {
-  readonly options: WatchOptions
+export class StoreWatcher {
+  readonly options: HubWatchOptions
   readonly sink: WatchSink
   /**
    * While behind, the next revision to deliver. While synced, only a lower bound on the revisions to deliver.
@@ -98,7 +98,7 @@ export class Watcher {
   /** Whether the watcher has received events since the last `sendProgress`. */
   hasNewEvents = false
 
-  constructor(options: WatchOptions, sink: WatchSink) {
+  constructor(options: HubWatchOptions, sink: WatchSink) {
     this.options = options
     this.sink = sink
     this.next = options.startRevision
@@ -111,7 +111,7 @@ interface PendingBatch {
 }
 
 interface Scan {
-  readonly batches: ReadonlyMap<Watcher, PendingBatch>
+  readonly batches: ReadonlyMap<StoreWatcher, PendingBatch>
   /** The first revision that was not read. */
   readonly next: number
 }
@@ -123,12 +123,12 @@ function addTo(into: PendingBatch, event: OutgoingEvent): void {
 
 /** Lazily builds a change's two event variants: with and without the previous record. */
 class ChangeEvents {
-  readonly #change: Change
+  readonly #change: RecordChange
   readonly #before: () => Uint8Array | undefined
   #plain: OutgoingEvent | undefined
   #withPrevious: OutgoingEvent | undefined
 
-  constructor(change: Change, before: () => Uint8Array | undefined) {
+  constructor(change: RecordChange, before: () => Uint8Array | undefined) {
     this.#change = change
     this.#before = before
   }
@@ -137,11 +137,11 @@ class ChangeEvents {
     return this.#withPrevious?.previous?.length ?? 0
   }
 
-  isWanted({ options: { noPut, noDelete } }: Watcher): boolean {
+  isWanted({ options: { noPut, noDelete } }: StoreWatcher): boolean {
     return !(noPut || noDelete) || !(isTombstone(this.#change.record) ? noDelete : noPut)
   }
 
-  eventFor({ options }: Watcher): OutgoingEvent {
+  eventFor({ options }: StoreWatcher): OutgoingEvent {
     const { record, previous } = this.#change
     if (!options.wantsPrevious || previous === undefined) {
       this.#plain ??= new OutgoingEvent(record, undefined)
@@ -155,10 +155,10 @@ class ChangeEvents {
 export class WatchHub {
   readonly #source: () => WatchSource
   readonly #onBehind: () => void
-  readonly #byKey = new Map<string, Set<Watcher>>()
-  readonly #byRange = new Set<Watcher>()
-  readonly #behind = new Set<Watcher>()
-  readonly #all = new Set<Watcher>()
+  readonly #byKey = new Map<string, Set<StoreWatcher>>()
+  readonly #byRange = new Set<StoreWatcher>()
+  readonly #behind = new Set<StoreWatcher>()
+  readonly #all = new Set<StoreWatcher>()
   /** The newest revision published. */
   #revision: number
   #isPublishing = false
@@ -194,8 +194,8 @@ export class WatchHub {
   }
 
   /** Adds a watcher. It is `behind` until `pump` has processed it. */
-  add(options: WatchOptions, sink: WatchSink): Watcher {
-    const watcher = new Watcher(options, sink)
+  add(options: HubWatchOptions, sink: WatchSink): StoreWatcher {
+    const watcher = new StoreWatcher(options, sink)
     this.#all.add(watcher)
     this.#behind.add(watcher)
     this.#onBehind()
@@ -205,11 +205,11 @@ export class WatchHub {
   /**
    * Returns the first revision not delivered to `watcher`, even if it has ended, so that it can be resumed.
    */
-  nextOf(watcher: Watcher): number {
+  nextOf(watcher: StoreWatcher): number {
     return watcher.isSynced ? Math.max(watcher.next, this.#revision + 1) : watcher.next
   }
 
-  remove(watcher: Watcher): void {
+  remove(watcher: StoreWatcher): void {
     watcher.isEnded = true
     this.#all.delete(watcher)
     this.#behind.delete(watcher)
@@ -223,7 +223,7 @@ export class WatchHub {
   publish(revisions: readonly RevisionChanges[]): void {
     const last = revisions[revisions.length - 1]
     if (last === undefined) return
-    const pending = new Map<Watcher, PendingBatch>()
+    const pending = new Map<StoreWatcher, PendingBatch>()
     this.#isPublishing = true
     const first = this.#revision + 1
     let isLarge = false
@@ -245,11 +245,11 @@ export class WatchHub {
   }
 
   /** Adds a change to its watchers' batches, and returns the number of bytes read for that. */
-  #collect(pending: Map<Watcher, PendingBatch>, change: Change, revision: number): number {
+  #collect(pending: Map<StoreWatcher, PendingBatch>, change: RecordChange, revision: number): number {
     const listeners = this.#byKey.get(change.key)
     if (listeners === undefined && this.#byRange.size === 0) return 0
     const variants = new ChangeEvents(change, () => this.#previousOf(change, revision))
-    const take = (watcher: Watcher) => {
+    const take = (watcher: StoreWatcher) => {
       if (watcher.next > revision || !variants.isWanted(watcher)) return
       const found = pending.get(watcher)
       const into = found ?? { events: [], bytes: 0 }
@@ -261,20 +261,20 @@ export class WatchHub {
     return variants.readBytes
   }
 
-  #previousOf({ previous }: Change, revision: number): Uint8Array | undefined {
+  #previousOf({ previous }: RecordChange, revision: number): Uint8Array | undefined {
     const source = this.#source()
     // While publishing, a compaction applied in the same turn has not removed any records yet.
     const isStored = revision > source.compactRevision || this.#isPublishing
     return previous && isStored ? source.recordAt(previous) : undefined
   }
 
-  #deliver(watcher: Watcher, batch: OutgoingBatch): void {
+  #deliver(watcher: StoreWatcher, batch: OutgoingBatch): void {
     watcher.lastSentRevision = batch.revision
     watcher.hasNewEvents ||= batch.events.length > 0
     watcher.sink.deliver(batch)
   }
 
-  #fallBehind(watcher: Watcher, next: number): void {
+  #fallBehind(watcher: StoreWatcher, next: number): void {
     sometimes('store: a watcher falls behind')
     watcher.next = Math.max(watcher.next, next)
     watcher.isSynced = false
@@ -300,7 +300,7 @@ export class WatchHub {
 
   *#catchUp(): Sliced {
     const source = this.#source()
-    const waiting = new Set<Watcher>()
+    const waiting = new Set<StoreWatcher>()
     for (const watcher of [...this.#behind]) {
       if (watcher.isEnded || !watcher.sink.isReady()) continue
       if (watcher.next < source.compactRevision) {
@@ -326,13 +326,13 @@ export class WatchHub {
    * Reads revisions starting at `from`, and at least that one. Each of the `candidates` joins the scan when
    * the scan reaches its cursor.
    */
-  *#scan(from: number, candidates: readonly Watcher[]): Sliced<Scan> {
+  *#scan(from: number, candidates: readonly StoreWatcher[]): Sliced<Scan> {
     const slice = new Slice()
     const source = this.#source()
     const until = Math.min(source.revision, from + pumpRevisionsMax() - 1)
     const ahead = candidates.filter(({ next }) => next >= from && next <= until)
     ahead.sort((a, b) => a.next - b.next)
-    const batches = new Map<Watcher, PendingBatch>()
+    const batches = new Map<StoreWatcher, PendingBatch>()
     let isFull = false
     let next = from
     do {
@@ -353,7 +353,7 @@ export class WatchHub {
     return { batches, next }
   }
 
-  #advance(watcher: Watcher, events: readonly OutgoingEvent[], next: number): void {
+  #advance(watcher: StoreWatcher, events: readonly OutgoingEvent[], next: number): void {
     // Another watcher of the same scan may have filled or closed the connection.
     if (watcher.isEnded || !watcher.sink.isReady()) return
     // Move it to the back of the queue.
@@ -364,7 +364,7 @@ export class WatchHub {
     if (next > this.#source().revision && !watcher.isEnded) this.#becomeSynced(watcher)
   }
 
-  #becomeSynced(watcher: Watcher): void {
+  #becomeSynced(watcher: StoreWatcher): void {
     const { range } = watcher.options
     watcher.isSynced = true
     this.#behind.delete(watcher)
@@ -378,7 +378,7 @@ export class WatchHub {
     if (watcher.isProgressPending) this.#sendProgress(watcher)
   }
 
-  #removeFromIndex(watcher: Watcher): void {
+  #removeFromIndex(watcher: StoreWatcher): void {
     this.#byRange.delete(watcher)
     const { start } = watcher.options.range
     const same = this.#byKey.get(start)
@@ -386,12 +386,12 @@ export class WatchHub {
   }
 
   /** Sends a progress notification now if the watcher is synced, or else once it is. */
-  requestProgress(watcher: Watcher): void {
+  requestProgress(watcher: StoreWatcher): void {
     if (watcher.isSynced) this.#sendProgress(watcher)
     else watcher.isProgressPending = true
   }
 
-  #sendProgress(watcher: Watcher): void {
+  #sendProgress(watcher: StoreWatcher): void {
     // A watch that starts in the future has no progress yet (etcd 20221).
     watcher.isProgressPending = this.#revision < watcher.next - 1
     sometimes('store: progress waits for a future start revision', watcher.isProgressPending)
@@ -421,7 +421,7 @@ export class WatchHub {
     for (const watcher of this.#all) if (watcher.isSynced) this.#fallBehind(watcher, next)
   }
 
-  #end(watcher: Watcher, error: StoreError): void {
+  #end(watcher: StoreWatcher, error: StoreError): void {
     this.remove(watcher)
     watcher.sink.end(error)
   }

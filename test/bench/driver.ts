@@ -1,7 +1,7 @@
 /** What all benchmarks share: the `skedia` command, a cluster that never outlives them, and their output. */
 import { fileURLToPath } from 'node:url'
 import { E2eCluster } from '../e2e/cluster.ts'
-import { User } from '../e2e/user.ts'
+import { E2eUser } from '../e2e/user.ts'
 
 export const bin = fileURLToPath(new URL('../../../bin/skedia.js', import.meta.url))
 
@@ -14,10 +14,10 @@ const interrupts = ['SIGINT', 'SIGTERM']
 /** `measure` creates the cluster with the flags that it needs. */
 export function withCluster<T>(
   basePort: number,
-  measure: (cluster: E2eCluster, user: User) => Promise<T>,
+  measure: (cluster: E2eCluster, user: E2eUser) => Promise<T>,
 ): Promise<T> {
   const cluster = new E2eCluster(`bench-${basePort}`, basePort, commandTimeoutMs)
-  const user = new User(cluster)
+  const user = new E2eUser(cluster)
   return withCleanup(
     () => measure(cluster, user).finally(() => user.close()),
     () => cluster.purge(),

@@ -5,21 +5,21 @@ import type { FaultEffect } from '../../lib/faults/fault.ts'
 import { httpProbeClient } from '../../lib/faults/progress/probe-client.ts'
 import { ProgressProbe } from '../../lib/faults/progress/progress-probe.ts'
 import { progressKinds } from '../../lib/faults/progress/progress-record.ts'
-import { numberOf } from '../../cluster/definition/cluster-file.ts'
+import { processNumberOf } from '../../cluster/definition/cluster-file.ts'
 import { clusterIdentity } from '../../cluster/state/pki/identities.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { E2eCluster } from '../e2e/cluster.ts'
 import { FailureTrials } from '../e2e/failures/trials.ts'
-import { Lan, type Machine } from '../e2e/machines.ts'
+import { E2eLan, type E2eMachine } from '../e2e/machines.ts'
 import {
   progressBoundMs,
   type ProgressVerdict,
   watchProgress,
 } from '../../lib/faults/progress/progress-oracle.ts'
-import { end, requirePrograms, start, until } from '../../harness/real/children.ts'
+import { end, requirePrograms, startChild, pollUntil } from '../../harness/real/children.ts'
 import { upstreamLeaderFlags } from '../processes/upstream-plane.ts'
-import { Workload } from './cluster/workload.ts'
+import { BenchWorkload } from './cluster/workload.ts'
 import { withCleanup, withCluster } from './driver.ts'
 import { median } from './statistics.ts'
 
@@ -79,7 +79,7 @@ export async function benchFailures(options: FailureBenchOptions): Promise<void>
     await withCluster(port + 20, (cluster) => benchLocalMachines(cluster, options))
   if (!machineTitle.match(options.only)) return
   if (process.getuid?.() !== 0) return print(machineTitle, ['needs root'])
-  const lan = new Lan()
+  const lan = new E2eLan()
   await withCleanup(
     () => benchMachines(lan, options),
     () => lan.close(),
@@ -120,11 +120,11 @@ async function gatherLeaders(
   act: (command: 'kill' | 'start', process: string) => Promise<unknown>,
 ): Promise<number> {
   const { leader, processes } = await cluster.status()
-  const leaderNumber = numberOf(defined(leader ?? undefined, "the store's leader"))
+  const leaderNumber = processNumberOf(defined(leader ?? undefined, "the store's leader"))
   const number = role === 'leader' ? leaderNumber : 1 + (leaderNumber % 3)
-  const misplaced = processes.filter(({ name, leading }) => leading && numberOf(name) !== number)
+  const misplaced = processes.filter(({ name, leading }) => leading && processNumberOf(name) !== number)
   const rivals = processes.filter(
-    ({ name }) => numberOf(name) !== number && misplaced.some((one) => one.name[0] === name[0]),
+    ({ name }) => processNumberOf(name) !== number && misplaced.some((one) => one.name[0] === name[0]),
   )
   for (const { name } of rivals) await act('kill', name)
   await cluster.waitFor('its replicas to lead', limits.boundMs, () =>
@@ -151,7 +151,7 @@ async function requireLeaders(
     )
 }
 
-async function benchMachines(lan: Lan, options: FailureBenchOptions): Promise<void> {
+async function benchMachines(lan: E2eLan, options: FailureBenchOptions): Promise<void> {
   const machines = [await lan.addMachine(), await lan.addMachine(), await lan.addMachine()] as const
   const [first, ...others] = machines
   await first.up('--advertise-address', first.address)
@@ -208,9 +208,9 @@ async function benchWithPods(
   trials: FailureTrials,
   options: FailureBenchOptions,
 ): Promise<void> {
-  const workload = new Workload(cluster)
+  const workload = new BenchWorkload(cluster)
   await workload.deploy(options.pods)
-  await until('all pods are ready', async () => (await workload.readyPods()) === options.pods, {
+  await pollUntil('all pods are ready', async () => (await workload.readyPods()) === options.pods, {
     timeoutMs: deployTimeoutMs,
     everyMs: 2000,
   })
@@ -226,7 +226,7 @@ async function untilWarm(cluster: E2eCluster, trials: FailureTrials): Promise<vo
   await trials.untilWhole()
   const { processes } = await trials.control.status()
   for (const { name } of processes.filter(({ name, leading }) => /^[cs]\d/.test(name) && !leading))
-    await until(`${name} has warm caches`, () => {
+    await pollUntil(`${name} has warm caches`, () => {
       const log = readFileSync(`${cluster.dir}/logs/${name}.log`, 'utf8')
       return log.lastIndexOf('warm caches') > log.lastIndexOf('became leader')
     })
@@ -253,8 +253,8 @@ async function benchUpstream(
     count += 1
     const name = `${kind}-${count}`
     const directory = `${cluster.dir}/upstream`
-    const child = start({ path: `${options.upstream}/kube-${kind}`, args, name, directory })
-    await until(`kube-${kind} is a candidate`, () =>
+    const child = startChild({ path: `${options.upstream}/kube-${kind}`, args, name, directory })
+    await pollUntil(`kube-${kind} is a candidate`, () =>
       /attempting to acquire/i.test(readFileSync(`${directory}/${name}.log`, 'utf8')),
     )
     return child
@@ -276,7 +276,7 @@ async function benchUpstream(
 }
 
 /** Disconnects the machine with all three leaders. */
-async function loseMachine(machines: readonly [Machine, ...Machine[]]): Promise<ProgressVerdict> {
+async function loseMachine(machines: readonly [E2eMachine, ...E2eMachine[]]): Promise<ProgressVerdict> {
   const [first] = machines
   const untilWhole = () =>
     first.waitFor('all machines', limits.boundMs, async () => {

@@ -13,7 +13,7 @@ import { benchFailures, type FailureBenchOptions } from './failures.ts'
 import { benchLifecycle, type LifecycleBenchOptions, lifecycleParts } from './lifecycle/lifecycle.ts'
 import { benchLinearizability } from './linearizability/linearizability.ts'
 import { benchNode, type NodeBenchOptions } from './node/node.ts'
-import { profile, type ProfileOptions } from './profile.ts'
+import { profileBenchmark, type ProfileOptions } from './profile.ts'
 import { benchScheduler, schedulerBenchParts } from './scheduler/scheduler.ts'
 import { benchStore, defaultScenarios, scenarioNames, type StoreBenchOptions } from './store/store.ts'
 import { benchUp } from './up.ts'
@@ -211,7 +211,7 @@ program
   .option('--tls', 'mutual TLS', false)
   .option('--dir <d>', 'where profiles are written', `.clinic/${Math.round(performance.timeOrigin)}`)
   .option('--port <p>', 'first of 30 ports', parseNumber, 26_400)
-  .action((flags: ProfileOptions) => withPorts(flags.port, 30, () => profile(flags)))
+  .action((flags: ProfileOptions) => withPorts(flags.port, 30, () => profileBenchmark(flags)))
 
 try {
   await program.parseAsync()

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { launchPage } from '../../cluster/dashboard/testing/chromium.ts'
-import { cpuStacks, weightOf } from '../../lib/platform/node/profiling/stacks.ts'
+import { cpuStacks, totalStackWeight } from '../../lib/platform/node/profiling/stacks.ts'
 import { keep, type RegisterOperation } from '../../cli/exports/testing.ts'
 import { printHeading, printRow, withCleanup } from './driver.ts'
 import { spread } from './statistics.ts'
@@ -51,8 +51,10 @@ export async function benchRecording({
         ...cluster.members.map((member) => cluster.profile(member, 'flame', seconds * 1000)),
       ])
       const stacks = recordings.flatMap(({ tool, profile }) => (tool === 'flame' ? cpuStacks(profile) : []))
-      const all = weightOf(stacks)
-      const own = weightOf(stacks.filter(({ frames }) => frames.some(({ url }) => recorderFiles.test(url))))
+      const all = totalStackWeight(stacks)
+      const own = totalStackWeight(
+        stacks.filter(({ frames }) => frames.some(({ url }) => recorderFiles.test(url))),
+      )
       // The upper end of the 95 % confidence interval of a Poisson count.
       const shares = [own, (Math.sqrt(own + 1) + 0.98) ** 2].map(
         (count) => `${((100 * count) / all).toFixed(2)} %`,

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { pathToFileURL } from 'node:url'
 import { findingsOf } from '../../cluster/observer/profiling/findings.ts'
-import { openStoreWorkload, type StoreScenario } from '../../cluster/observer/profiling/store-workloads.ts'
+import { openStoreWorkload, type StoreLoadName } from '../../cluster/observer/profiling/store-workloads.ts'
 import { installClinic, writeClinicReport } from '../../lib/platform/node/profiling/clinic.ts'
 import type { ClinicTool } from '../../lib/platform/node/profiling/recorder.ts'
 import { withCleanup } from './driver.ts'
@@ -11,7 +11,7 @@ import { closedLoop } from './store/closed-loop.ts'
 import { SkediaCluster } from './store/skedia-cluster.ts'
 
 export interface ProfileOptions {
-  readonly scenario: StoreScenario
+  readonly scenario: StoreLoadName
   readonly clients: number
   readonly seconds: number
   readonly top: number
@@ -23,7 +23,7 @@ export interface ProfileOptions {
   readonly port: number
 }
 
-export async function profile(options: ProfileOptions): Promise<void> {
+export async function profileBenchmark(options: ProfileOptions): Promise<void> {
   const { scenario, seconds, tool, dir, port: basePort, tls: isTls } = options
   if (tool !== 'cpu-prof') await installClinic(tool, console.error)
   console.error(`starting three members, then running ${scenario} for ${seconds} s`)

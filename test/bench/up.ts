@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { configMaps } from '../../lib/api/core/config-map.ts'
 import type { E2eCluster } from '../e2e/cluster.ts'
-import type { User } from '../e2e/user.ts'
+import type { E2eUser } from '../e2e/user.ts'
 import { withCluster } from './driver.ts'
 import { deployToRunning } from './lifecycle/pod-start.ts'
 import { memoryOf } from './memory.ts'
@@ -54,7 +54,7 @@ export function benchUp({ runs, minutes, out }: UpBenchOptions): Promise<void> {
   })
 }
 
-async function writeFor(cluster: E2eCluster, user: User, minutes: number): Promise<object> {
+async function writeFor(cluster: E2eCluster, user: E2eUser, minutes: number): Promise<object> {
   const termOf = async () => Math.max(...(await cluster.status()).members.map(({ term }) => term ?? 0))
   const term = await termOf()
   const counts = { writes: 0, failed: 0 }

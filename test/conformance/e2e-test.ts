@@ -1,7 +1,7 @@
 /** Runs Kubernetes' `e2e.test` binary, and reads Ginkgo's JSON reports. */
 import type { Platform } from '../../lib/platform/platform.ts'
 import { ProcessError } from '../../lib/platform/processes.ts'
-import type { Result, Verdict } from './results.ts'
+import type { Result, ConformanceVerdict } from './results.ts'
 
 export interface E2eTest {
   readonly name: string
@@ -92,7 +92,7 @@ export function logOf({ directory }: E2eBinary, id: string): string {
   return `${directory}/${id}.log`
 }
 
-function verdictOf(states: readonly string[]): Verdict {
+function verdictOf(states: readonly string[]): ConformanceVerdict {
   if (states.length === 0 || states.some((state) => state !== 'passed' && state !== 'skipped'))
     return 'failed'
   return states.includes('skipped') ? 'skipped' : 'passed'

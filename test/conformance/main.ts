@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { isolatedArguments, stopIsolated } from './isolation.ts'
-import type { RunOptions } from './run.ts'
+import type { ConformanceOptions } from './run.ts'
 
 const usage = `Usage: npm run conformance -- --e2e-test FILE [options]
 
@@ -27,7 +27,7 @@ const usage = `Usage: npm run conformance -- --e2e-test FILE [options]
 const usageExitCode = 64
 const { files } = createNodePlatform({ component: 'conformance', logLevel: 'silent' })
 
-function parseOptions(): RunOptions | 'help' {
+function parseOptions(): ConformanceOptions | 'help' {
   const { values } = parseArgs({
     options: {
       'e2e-test': { type: 'string' },
@@ -88,7 +88,7 @@ function currentCommit(): string {
   }
 }
 
-async function runIsolated(options: RunOptions): Promise<number> {
+async function runIsolated(options: ConformanceOptions): Promise<number> {
   files.makeDirectory(options.directory)
   const worker = [
     process.execPath,
@@ -107,7 +107,7 @@ async function runIsolated(options: RunOptions): Promise<number> {
 }
 
 async function main(): Promise<number> {
-  let options: RunOptions | 'help'
+  let options: ConformanceOptions | 'help'
   try {
     options = parseOptions()
   } catch (error) {

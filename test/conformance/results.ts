@@ -4,11 +4,11 @@ import type { Files } from '../../lib/platform/files.ts'
 /** `passed-alone` failed at first, and passed when it was run again with nothing else on its cluster. */
 export const verdicts = ['passed', 'passed-alone', 'skipped', 'failed'] as const
 
-export type Verdict = (typeof verdicts)[number]
+export type ConformanceVerdict = (typeof verdicts)[number]
 
 export interface Result {
   readonly test: string
-  readonly verdict: Verdict
+  readonly verdict: ConformanceVerdict
   readonly seconds: number
 }
 
@@ -68,7 +68,7 @@ function parseRow(line: string): Result {
 }
 
 /** Such as `417 passed, 2 failed`. */
-export function tally(results: readonly Result[]): string {
+export function describeResults(results: readonly Result[]): string {
   return verdicts
     .map((verdict) => [results.filter((result) => result.verdict === verdict).length, verdict] as const)
     .filter(([count, verdict]) => count > 0 || verdict === 'passed')

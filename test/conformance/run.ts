@@ -4,11 +4,11 @@ import type { Platform } from '../../lib/platform/platform.ts'
 import { E2eCluster } from '../e2e/cluster.ts'
 import { type E2eBinary, listTests, logOf, runTests, suiteVersion } from './e2e-test.ts'
 import { mirroredRegistry, startLayoutRegistry } from './layout-registry.ts'
-import { formatResults, type Result, readPublished, tally } from './results.ts'
-import { type Batch, planSchedule, runSchedule } from './schedule.ts'
+import { formatResults, type Result, readPublished, describeResults } from './results.ts'
+import { type TestBatch, planSchedule, runTestSchedule } from './schedule.ts'
 
 /** Paths are absolute. */
-export interface RunOptions {
+export interface ConformanceOptions {
   readonly e2eTest: string
   readonly images: readonly string[]
   readonly hasStandIns: boolean
@@ -33,7 +33,10 @@ export interface RunContext {
 const commandTimeoutMs = 15 * 60_000
 
 /** @throws Error if no test matches, a cluster does not start, or the run is interrupted */
-export async function runConformance(options: RunOptions, context: RunContext): Promise<readonly Result[]> {
+export async function runConformance(
+  options: ConformanceOptions,
+  context: RunContext,
+): Promise<readonly Result[]> {
   const { platform, signal, print } = context
   const { files } = platform
   const directory = `${options.directory}/logs`
@@ -52,7 +55,7 @@ export async function runConformance(options: RunOptions, context: RunContext): 
 
   const results = new Map<string, Result>()
   let batchCount = 0
-  const runBatch = async (cluster: string, names: Batch): Promise<void> => {
+  const runBatch = async (cluster: string, names: TestBatch): Promise<void> => {
     batchCount += 1
     const id = `batch-${batchCount}`
     for (const result of await runTests(binary, { id, kubeconfig: `${cluster}/kubeconfig`, names })) {
@@ -69,18 +72,18 @@ export async function runConformance(options: RunOptions, context: RunContext): 
   const earlier = readPublished(files).flatMap((list) => list.results)
   await withClusters(options, context, async (clusters) => {
     const capacity = { clusters, processes: options.processes }
-    await runSchedule(planSchedule(tests, earlier), capacity, runBatch)
+    await runTestSchedule(planSchedule(tests, earlier), capacity, runBatch)
     if (!options.rerunsFailures) return
     const failed = [...results.values()].filter(({ verdict }) => verdict === 'failed')
-    await runSchedule({ parallel: [], serial: failed.map(({ test }) => [test]) }, capacity, runBatch)
+    await runTestSchedule({ parallel: [], serial: failed.map(({ test }) => [test]) }, capacity, runBatch)
   })
-  print(tally([...results.values()]))
+  print(describeResults([...results.values()]))
   return [...results.values()]
 }
 
 /** Calls `use` with the directories of new clusters. Afterwards it saves their logs and deletes them. */
 async function withClusters(
-  options: RunOptions,
+  options: ConformanceOptions,
   { platform: { files, processes, crypto }, signal, print }: RunContext,
   use: (clusters: readonly string[]) => Promise<void>,
 ): Promise<void> {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { planSchedule, runSchedule } from './schedule.ts'
+import { planSchedule, runTestSchedule } from './schedule.ts'
 
 void t.test('long tests come first and alone, and short ones share a process', async (t) => {
   const seconds = { a: 1, b: 300, c: 40, d: 1 }
@@ -17,7 +17,7 @@ void t.test('every batch runs once, and a serial one has its cluster to itself',
   const schedule = { parallel: batches('p'), serial: batches('s') }
   const clusters = [new Set<string>(), new Set<string>()]
   const seen: string[][] = []
-  await runSchedule(schedule, { clusters, processes: 3 }, async (running, [name = '']) => {
+  await runTestSchedule(schedule, { clusters, processes: 3 }, async (running, [name = '']) => {
     seen.push([...running.add(name)])
     await Promise.resolve()
     running.delete(name)

@@ -8,11 +8,11 @@ import type { E2eTest } from './e2e-test.ts'
 import type { Result } from './results.ts'
 
 /** The tests of one process, which runs them one after another. */
-export type Batch = readonly string[]
+export type TestBatch = readonly string[]
 
-export interface Schedule {
-  readonly parallel: readonly Batch[]
-  readonly serial: readonly Batch[]
+export interface TestSchedule {
+  readonly parallel: readonly TestBatch[]
+  readonly serial: readonly TestBatch[]
 }
 
 const batchSeconds = 180
@@ -21,10 +21,10 @@ const unknownTestSeconds = 30
 const testSecondsMin = 10
 
 /** `earlier` supplies the expected durations. */
-export function planSchedule(tests: readonly E2eTest[], earlier: readonly Result[]): Schedule {
+export function planSchedule(tests: readonly E2eTest[], earlier: readonly Result[]): TestSchedule {
   const known = new Map(earlier.map(({ test, seconds }) => [test, Math.max(seconds, testSecondsMin)]))
   const secondsOf = (name: string): number => known.get(name) ?? unknownTestSeconds
-  const batchesOf = (isSerial: boolean): readonly Batch[] => {
+  const batchesOf = (isSerial: boolean): readonly TestBatch[] => {
     const names = tests.filter((test) => test.isSerial === isSerial).map(({ name }) => name)
     const batches: { names: string[]; seconds: number }[] = []
     for (const name of names.sort((a, b) => secondsOf(b) - secondsOf(a))) {
@@ -43,14 +43,14 @@ export function planSchedule(tests: readonly E2eTest[], earlier: readonly Result
  * The first cluster runs the parallel batches, `processes` at a time, and then serial ones. Any other cluster
  * runs serial batches from the start. A serial batch always has its cluster to itself.
  */
-export async function runSchedule<Cluster>(
-  schedule: Schedule,
+export async function runTestSchedule<Cluster>(
+  schedule: TestSchedule,
   { clusters, processes }: { readonly clusters: readonly Cluster[]; readonly processes: number },
-  run: (cluster: Cluster, batch: Batch) => Promise<void>,
+  run: (cluster: Cluster, batch: TestBatch) => Promise<void>,
 ): Promise<void> {
   const parallel = [...schedule.parallel]
   const serial = [...schedule.serial]
-  const drain = async (queue: Batch[], cluster: Cluster): Promise<void> => {
+  const drain = async (queue: TestBatch[], cluster: Cluster): Promise<void> => {
     for (let batch = queue.shift(); batch !== undefined; batch = queue.shift()) await run(cluster, batch)
   }
   await Promise.all(

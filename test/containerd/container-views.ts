@@ -14,10 +14,10 @@ import {
 import { Containerd } from '../../kubelet/testing/containerd.ts'
 import { RealNode, script } from '../../kubelet/testing/real-node.ts'
 import { imageName, imageUsers } from './container-generator.ts'
-import { archiveOf, type LayerEntry, writeImage } from './layer-archive.ts'
+import { archiveOf, type TarEntry, writeImage } from './layer-archive.ts'
 
 /** The lines that a container prints, or `failed to start`. */
-export type View = readonly string[]
+export type ContainerView = readonly string[]
 
 /** `/capable/cat` has the file capability NET_BIND_SERVICE, and `/setuid/cat` belongs to root. */
 const report = `
@@ -39,7 +39,7 @@ const volumes = [
 export async function viewsOf(
   runtime: 'skedia' | 'containerd',
   specs: readonly PodSpec[],
-): Promise<View[][]> {
+): Promise<ContainerView[][]> {
   const node: RealNode = new RealNode<NodeHost>(() =>
     containerd
       ? createCriNodeHost(node.platform, { ...node.machine, endpoint: containerd.socket })
@@ -50,7 +50,7 @@ export async function viewsOf(
     await containerd?.start()
     await addImages(node, containerd)
     await node.start()
-    const views: View[][] = []
+    const views: ContainerView[][] = []
     for (const [index, spec] of specs.entries()) views.push(await run(node, `p${index}`, spec))
     return views
   } finally {
@@ -60,7 +60,7 @@ export async function viewsOf(
   }
 }
 
-async function run(node: RealNode, name: string, spec: PodSpec): Promise<View[]> {
+async function run(node: RealNode, name: string, spec: PodSpec): Promise<ContainerView[]> {
   const containers = spec.containers.map((one) => ({ ...one, ...script(report) }))
   await node.create(name, { ...spec, hostname: 'pod', containers, volumes })
   const { status } = await node.untilPod(
@@ -72,7 +72,7 @@ async function run(node: RealNode, name: string, spec: PodSpec): Promise<View[]>
         pod.status?.containerStatuses?.every(({ state }) => state?.terminated ?? state?.waiting?.message),
       ),
   )
-  const views: View[] = []
+  const views: ContainerView[] = []
   for (const container of containers) {
     const { state } = status?.containerStatuses?.find((one) => one.name === container.name) ?? {}
     const hasRun = state?.terminated && state.terminated.reason !== 'StartError'
@@ -93,7 +93,7 @@ async function addImages(node: RealNode, containerd: Containerd | undefined): Pr
   const { platform, machine, dir } = node
   const read = (path: string): Buffer => Buffer.from(platform.files.readBytes(path))
   const libraries = (await node.shell('ldd /bin/cat')).match(/\/\S+/g)
-  const text = (name: string, content: string): LayerEntry => ({
+  const text = (name: string, content: string): TarEntry => ({
     type: 'file',
     name,
     body: Buffer.from(content),
@@ -101,10 +101,10 @@ async function addImages(node: RealNode, containerd: Containerd | undefined): Pr
   const archive = archiveOf([
     { type: 'file', name: 'bin/busybox', body: read('/bin/busybox') },
     ...['sh', 'cat', 'grep', 'sed', 'env', 'stat', 'awk'].map(
-      (name): LayerEntry => ({ type: 'symlink', name: `bin/${name}`, target: 'busybox' }),
+      (name): TarEntry => ({ type: 'symlink', name: `bin/${name}`, target: 'busybox' }),
     ),
     // Use the host's `cat` and its libraries, because BusyBox would drop the privileges of a setuid file.
-    ...(libraries ?? []).map((name): LayerEntry => ({ type: 'file', name, body: read(name) })),
+    ...(libraries ?? []).map((name): TarEntry => ({ type: 'file', name, body: read(name) })),
     { type: 'file', name: 'capable/cat', body: read('/bin/cat'), attribute: 'security.capability' },
     { type: 'file', name: 'setuid/cat', body: read('/bin/cat'), mode: 0o4755 },
     { type: 'directory', name: 'home/app', owner: 1000 },
@@ -124,7 +124,7 @@ async function addImages(node: RealNode, containerd: Containerd | undefined): Pr
 }
 
 /** The lines that only containerd's view has, with a minus, and those that only Skedia's has, with a plus. */
-export function differencesOf(theirs: View, ours: View): readonly string[] {
+export function viewDifferencesOf(theirs: ContainerView, ours: ContainerView): readonly string[] {
   return [
     ...theirs.filter((line) => !ours.includes(line)).map((line) => `- ${line}`),
     ...ours.filter((line) => !theirs.includes(line)).map((line) => `+ ${line}`),
@@ -138,7 +138,7 @@ const commonCapabilities = 0xa80c35fbn
  * Removes the parts of a view that depend on the machine: its devices, kernel features, file systems and rare
  * capabilities.
  */
-export function portable(view: View): View {
+export function portable(view: ContainerView): ContainerView {
   return view
     .filter(
       (line) => !/^device (?!\/dev\/(null|tty|shm|fd|kmsg) )|^mount \/(proc|sys)\/(?!sys |keys )/.test(line),

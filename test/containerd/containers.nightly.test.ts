@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { containersPerPod, podSpecs } from './container-generator.ts'
-import { differencesOf, viewsOf } from './container-views.ts'
+import { viewDifferencesOf, viewsOf } from './container-views.ts'
 
 t.setTimeout(3_600_000)
 
@@ -13,7 +13,7 @@ t.test('500 fresh containers see what they see under containerd', { timeout: 3_6
     containers.map((container, at) => ({
       securityContext,
       container,
-      differences: differencesOf(theirs[pod]?.[at] ?? [], ours[pod]?.[at] ?? []),
+      differences: viewDifferencesOf(theirs[pod]?.[at] ?? [], ours[pod]?.[at] ?? []),
     })),
   )
   t.strictSame(

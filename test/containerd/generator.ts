@@ -1,8 +1,8 @@
 /** Generates the layers of an image. It uses only a few names, so that entries often have the same path. */
 import fc from 'fast-check'
-import type { LayerEntry } from './layer-archive.ts'
+import type { TarEntry } from './layer-archive.ts'
 
-export type Layers = readonly (readonly LayerEntry[])[]
+export type Layers = readonly (readonly TarEntry[])[]
 
 /**
  * This name is used only as the last part of a path, because an implied directory with such a name is a known
@@ -22,11 +22,11 @@ const metadata = {
   owner: fc.constantFrom(0, 0, 1000, 1_000_660_000),
   attribute: fc.constantFrom('', '', '', 'user.note', 'security.capability', 'trusted.overlay.opaque'),
 }
-const ofType = <Type extends LayerEntry['type']>(type: Type) => ({ type: fc.constant(type), ...metadata })
+const ofType = <Type extends TarEntry['type']>(type: Type) => ({ type: fc.constant(type), ...metadata })
 const marker = (base: fc.Arbitrary<string>) =>
   fc
     .tuple(fc.oneof(fc.constant('.'), path), base)
-    .map(([parent, hidden]): LayerEntry => ({ type: 'file', name: `${parent}/.wh.${hidden}` }))
+    .map(([parent, hidden]): TarEntry => ({ type: 'file', name: `${parent}/.wh.${hidden}` }))
 
 const entry = fc.oneof(
   { weight: 8, arbitrary: fc.record({ ...ofType('directory'), name }) },
@@ -39,9 +39,9 @@ const entry = fc.oneof(
   { weight: 2, arbitrary: marker(fc.constant('.wh..opq')) },
 )
 
-export const layers: fc.Arbitrary<Layers> = fc
+export const arbitraryLayers: fc.Arbitrary<Layers> = fc
   .array(
-    fc.array<LayerEntry>(entry, { minLength: 1, maxLength: 7 }).map(withoutOwnWhiteouts).map(withLinkTargets),
+    fc.array<TarEntry>(entry, { minLength: 1, maxLength: 7 }).map(withoutOwnWhiteouts).map(withLinkTargets),
     { minLength: 1, maxLength: 3 },
   )
   .map(withoutFirstOpaque)
@@ -58,16 +58,16 @@ function withoutFirstOpaque([first = [], ...rest]: Layers): Layers {
  * Removes whiteouts of entries in the same layer, because Skedia deliberately differs from containerd on
  * those.
  */
-function withoutOwnWhiteouts(entries: readonly LayerEntry[]): readonly LayerEntry[] {
+function withoutOwnWhiteouts(entries: readonly TarEntry[]): readonly TarEntry[] {
   return entries.filter((one) => {
     const hidden = /\/\.wh\.([^.].*)/.exec(one.name)?.[1]
-    const mentions = ({ name, target }: LayerEntry) => `${name}/${target}`.split(/\/(?:\.wh\.)?/)
+    const mentions = ({ name, target }: TarEntry) => `${name}/${target}`.split(/\/(?:\.wh\.)?/)
     return hidden === undefined || !entries.some((other) => other !== one && mentions(other).includes(hidden))
   })
 }
 
 /** Points hard links at an earlier entry, since a random target rarely exists. */
-function withLinkTargets(entries: readonly LayerEntry[]): readonly LayerEntry[] {
+function withLinkTargets(entries: readonly TarEntry[]): readonly TarEntry[] {
   return entries.map((one, index) => {
     const earlier = entries
       .slice(0, index)
@@ -76,8 +76,8 @@ function withLinkTargets(entries: readonly LayerEntry[]): readonly LayerEntry[] 
   })
 }
 
-const setgid: LayerEntry = { type: 'directory', name: 'a', mode: 0o2775, owner: 1000 }
-const deep: LayerEntry = { type: 'file', name: 'a/b/c/f' }
+const setgid: TarEntry = { type: 'directory', name: 'a', mode: 0o2775, owner: 1000 }
+const deep: TarEntry = { type: 'file', name: 'a/b/c/f' }
 
 /** Cases that have differed, and that a sample rarely contains. */
 export const regressions: readonly Layers[] = [

@@ -1,11 +1,11 @@
 /** Writes layers that no well-behaved tar library would. Each character of a name is one byte. */
 import { createHash } from 'node:crypto'
 import { mkdirSync, writeFileSync } from 'node:fs'
-import { mediaTypes } from '../../kubelet/images/manifest.ts'
+import { imageMediaTypes } from '../../kubelet/images/manifest.ts'
 
 const typeFlags = { file: '0', link: '1', symlink: '2', device: '3', directory: '5', pipe: '6' } as const
 
-export interface LayerEntry {
+export interface TarEntry {
   readonly type: keyof typeof typeFlags
   readonly name: string
   readonly target?: string
@@ -21,7 +21,7 @@ export interface LayerEntry {
 /** `cap_net_bind_service=ep` */
 const capability = `\x01\0\0\x02\0\x04${'\0'.repeat(14)}`
 
-export function archiveOf(entries: readonly LayerEntry[], content: Uint8Array = Buffer.of(120)): Buffer {
+export function archiveOf(entries: readonly TarEntry[], content: Uint8Array = Buffer.of(120)): Buffer {
   const blocks = entries.flatMap((entry, index) => {
     const { type, name, target = '', mode = 0o755, owner = 0, attribute } = entry
     const value = attribute === 'security.capability' ? capability : 'y'
@@ -93,11 +93,14 @@ export function writeImage(
   mkdirSync(`${directory}/blobs/sha256`, { recursive: true })
   const { name, architecture, archives } = image
   const layers = archives.map((one) =>
-    gzip ? put(`${mediaTypes.ociLayer}+gzip`, gzip(one)) : put(mediaTypes.ociLayer, one),
+    gzip ? put(`${imageMediaTypes.ociLayer}+gzip`, gzip(one)) : put(imageMediaTypes.ociLayer, one),
   )
   const rootfs = { type: 'layers', diff_ids: archives.map(digestOf) }
-  const config = put(mediaTypes.ociConfig, json({ architecture, os: 'linux', rootfs, config: image.config }))
-  const mediaType = mediaTypes.ociManifest
+  const config = put(
+    imageMediaTypes.ociConfig,
+    json({ architecture, os: 'linux', rootfs, config: image.config }),
+  )
+  const mediaType = imageMediaTypes.ociManifest
   const manifest = put(mediaType, json({ schemaVersion: 2, mediaType, config, layers }))
   const manifests = [{ ...manifest, annotations: { 'io.containerd.image.name': name } }]
   writeFileSync(`${directory}/index.json`, json({ schemaVersion: 2, manifests }))

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { type Layers, layers } from './generator.ts'
+import { type Layers, arbitraryLayers } from './generator.ts'
 import { Unpackers } from './unpackers.ts'
 
 t.setTimeout(3_600_000)
@@ -9,7 +9,7 @@ t.test('500 fresh images unpack as under containerd', { timeout: 3_600_000 }, as
   const unpackers = new Unpackers()
   t.teardown(() => unpackers.close())
   await unpackers.startContainerd()
-  const agrees = fc.asyncProperty(layers, async (one) => {
+  const agrees = fc.asyncProperty(arbitraryLayers, async (one) => {
     const differences = await unpackers.differences(one, await unpackers.treeOfContainerd(one))
     if (differences.length > 0) throw new Error(differences.join('\n'))
   })

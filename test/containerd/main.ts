@@ -8,13 +8,13 @@ import { gzipSync } from 'node:zlib'
 import fc from 'fast-check'
 import { podSpecs } from './container-generator.ts'
 import { portable, viewsOf } from './container-views.ts'
-import { layers, regressions } from './generator.ts'
-import { archiveOf, type LayerEntry } from './layer-archive.ts'
+import { arbitraryLayers, regressions } from './generator.ts'
+import { archiveOf, type TarEntry } from './layer-archive.ts'
 import { Unpackers } from './unpackers.ts'
 
 async function record(unpackers: Unpackers): Promise<void> {
   const lines: string[] = []
-  for (const one of [...regressions, ...fc.sample(layers, { seed: 1, numRuns: 32 })])
+  for (const one of [...regressions, ...fc.sample(arbitraryLayers, { seed: 1, numRuns: 32 })])
     lines.push(JSON.stringify({ layers: one, tree: await unpackers.treeOfContainerd(one) }))
   writeFileSync('test/containerd/recorded.txt', `${lines.join('\n')}\n`)
   const specs = fc.sample(podSpecs, { seed: 1, numRuns: 3 })
@@ -26,14 +26,14 @@ async function record(unpackers: Unpackers): Promise<void> {
 async function bench(unpackers: Unpackers): Promise<void> {
   const packages = Array.from(
     { length: 50_000 },
-    (_, at): LayerEntry => ({
+    (_, at): TarEntry => ({
       type: 'directory',
       name: at % 100 === 0 ? `${at / 100}` : `${Math.floor(at / 100)}/${at}`,
     }),
   )
   const files = Array.from(
     { length: 50 },
-    (_, at): LayerEntry => ({ type: 'file', name: `${at}`, sizeBytes: 1e7 }),
+    (_, at): TarEntry => ({ type: 'file', name: `${at}`, sizeBytes: 1e7 }),
   )
   // This content compresses to about half its size, as programs do.
   const content = Buffer.from(randomBytes(1 << 19).toString('hex'))

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import type { PodSpec } from '../../lib/api/types.ts'
-import { differencesOf, portable, type View, viewsOf } from './container-views.ts'
+import { viewDifferencesOf, portable, type ContainerView, viewsOf } from './container-views.ts'
 import type { Layers } from './generator.ts'
 import { type Tree, Unpackers } from './unpackers.ts'
 
@@ -17,7 +17,7 @@ t.test('the recorded images unpack as they did under containerd', async (t) => {
 
 t.test('the recorded containers see what they saw under containerd', async (t) => {
   const lines = readFileSync('test/containerd/recorded-pods.txt', 'utf8').trim().split('\n')
-  const pods = lines.map((line): { spec: PodSpec; views: readonly View[] } => JSON.parse(line))
+  const pods = lines.map((line): { spec: PodSpec; views: readonly ContainerView[] } => JSON.parse(line))
   const found = await viewsOf(
     'skedia',
     pods.map(({ spec }) => spec),
@@ -25,7 +25,7 @@ t.test('the recorded containers see what they saw under containerd', async (t) =
   for (const [line, { views }] of pods.entries())
     for (const [at, view] of views.entries())
       t.strictSame(
-        differencesOf(view, portable(found[line]?.[at] ?? [])),
+        viewDifferencesOf(view, portable(found[line]?.[at] ?? [])),
         [],
         `line ${line + 1}, container c${at}`,
       )

@@ -5,7 +5,7 @@ import { createServer } from 'node:http'
 import { gzipSync } from 'node:zlib'
 import t from 'tap'
 import { type ImageStoreConfig, openImageStore } from '../../kubelet/images/index.ts'
-import { mediaTypes } from '../../kubelet/images/manifest.ts'
+import { imageMediaTypes } from '../../kubelet/images/manifest.ts'
 import { assert } from '../../lib/platform/assert.ts'
 import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
@@ -55,7 +55,7 @@ async function push(host: string): Promise<void> {
     await fetch(url, { method: 'PUT', body: blob(`sha256:${hex}`) })
   }
   const body = blob(JSON.parse(files.readText(`${dir}/layout/index.json`)).manifests[0].digest)
-  const headers = { 'content-type': mediaTypes.ociManifest }
+  const headers = { 'content-type': imageMediaTypes.ociManifest }
   const response = await fetch(`http://${host}/v2/app/manifests/1`, { method: 'PUT', headers, body })
   assert(response.ok, `failed to push: ${await response.text()}`)
 }

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import t from 'tap'
 import { nightly, skipFile } from '../../lib/platform/testing/skip.ts'
-import { apiSubsets, reachableFrom, startClientPod } from './api-endpoints.ts'
+import { apiSubsets, reachableFrom, startEndpointsClient } from './api-endpoints.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { hasKubectl } from './user.ts'
 
@@ -27,8 +27,8 @@ void t.test(
     t.match(await apiSubsets(cluster), [{ ports: [{ name: 'https', port }] }])
     const endpoints = hosts.map((host) => `${host}:${port}`)
     await Promise.all([
-      startClientPod(cluster, 'by-endpoints', hosts, [port]),
-      startClientPod(cluster, 'by-own-ports', hosts.slice(0, 1), [port, port + 1]),
+      startEndpointsClient(cluster, 'by-endpoints', hosts, [port]),
+      startEndpointsClient(cluster, 'by-own-ports', hosts.slice(0, 1), [port, port + 1]),
     ])
     const all = [...endpoints, '10.96.0.1:443']
     for (const [at, name] of ['a1', 'a2'].entries()) {

@@ -3,10 +3,10 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { skip, skipFile } from '../../lib/platform/testing/skip.ts'
-import { apiSubsets, reachableFrom, startClientPod } from './api-endpoints.ts'
+import { apiSubsets, reachableFrom, startEndpointsClient } from './api-endpoints.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { buildRelease, release060 } from './earlier-release.ts'
-import { hasKubectl, User } from './user.ts'
+import { hasKubectl, E2eUser } from './user.ts'
 
 if (process.getuid?.() !== 0) skipFile(t, 'needs root')
 if (!hasKubectl() || !existsSync('/usr/bin/curl')) skipFile(t, 'needs kubectl and curl')
@@ -30,7 +30,7 @@ void t.test(
     const run = (...args: string[]) => cluster.run(process.execPath, [old, ...args, '--name', cluster.name])
     const hasOnlyPresentCa = async (): Promise<boolean> => {
       const get = 'get -n kube-system configmap extension-apiserver-authentication -o'.split(' ')
-      const published = await new User(cluster).kubectl(
+      const published = await new E2eUser(cluster).kubectl(
         ...get,
         'jsonpath={.data.requestheader-client-ca-file}',
       )
@@ -43,7 +43,7 @@ void t.test(
     t.match(await run('rotate', 'front-proxy-ca'), { code: 0 })
     t.notOk(await hasOnlyPresentCa())
     const hosts = async () => (await apiSubsets(cluster))[0]?.addresses?.map(({ ip }) => ip) ?? []
-    await startClientPod(cluster, 'client', await hosts(), [basePort + 1, basePort + 2])
+    await startEndpointsClient(cluster, 'client', await hosts(), [basePort + 1, basePort + 2])
 
     await cluster.mustSkedia('upgrade')
     await cluster.waitFor('two addresses', 30_000, async () => (await hosts()).length === 2)

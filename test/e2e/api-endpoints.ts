@@ -1,18 +1,18 @@
 /** Pods that use the endpoints of the `kubernetes` Service directly, as Patroni does. They need curl. */
 import { existsSync, writeFileSync } from 'node:fs'
 import type { Endpoints } from '../../lib/api/types.ts'
-import { type E2eCluster, parsed } from './cluster.ts'
-import { User } from './user.ts'
+import { type E2eCluster, parseJsonOutput } from './cluster.ts'
+import { E2eUser } from './user.ts'
 
 const caFile = '/var/run/secrets/kubernetes.io/serviceaccount/ca.crt'
 
 export async function apiSubsets(cluster: E2eCluster): Promise<NonNullable<Endpoints['subsets']>> {
-  const text = await new User(cluster).kubectl('get', 'endpoints', 'kubernetes', '-o', 'json')
-  return parsed<Endpoints>(text).subsets ?? []
+  const text = await new E2eUser(cluster).kubectl('get', 'endpoints', 'kubernetes', '-o', 'json')
+  return parseJsonOutput<Endpoints>(text).subsets ?? []
 }
 
 /** Starts a pod whose NetworkPolicy allows only these hosts and ports. */
-export async function startClientPod(
+export async function startEndpointsClient(
   cluster: E2eCluster,
   name: string,
   hosts: readonly string[],
@@ -40,7 +40,7 @@ export async function startClientPod(
       spec: { terminationGracePeriodSeconds: 1, volumes, containers },
     },
   ]
-  const user = new User(cluster)
+  const user = new E2eUser(cluster)
   const path = `${cluster.dir}/${name}.json`
   writeFileSync(path, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }))
   await user.kubectl('apply', '-f', path)
@@ -69,7 +69,7 @@ export async function reachableFrom(
   endpoints: readonly string[],
 ): Promise<readonly string[]> {
   const script = `for at in "$@"; do /usr/bin/curl -s -m 10 -o /dev/null --cacert ${caFile} https://$at/livez && echo $at; done; true`
-  const output = await new User(cluster).kubectl(
+  const output = await new E2eUser(cluster).kubectl(
     'exec',
     pod,
     '--',

@@ -2,14 +2,14 @@
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import t, { type Test } from 'tap'
-import { type ApiClient, createApiClient } from '../../lib/client/index.ts'
+import { type ComponentClient, createApiClient } from '../../lib/client/index.ts'
 import { issueCertificate } from '../../lib/platform/node/certificates.ts'
 import { nightly } from '../../lib/platform/testing/skip.ts'
-import { type CommandResult, E2eCluster, parsed, testTimeoutMs } from './cluster.ts'
-import { User } from './user.ts'
+import { type CliResult, E2eCluster, parseJsonOutput, testTimeoutMs } from './cluster.ts'
+import { E2eUser } from './user.ts'
 
 const cluster = new E2eCluster('bad-input', 21800)
-const user = new User(cluster)
+const user = new E2eUser(cluster)
 const configMaps = '/api/v1/namespaces/default/configmaps'
 const configMap = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'bad-input' } }
 
@@ -21,11 +21,11 @@ t.teardown(async () => {
 })
 
 /** The Status that the API returns. */
-async function statusOf(client: ApiClient, request: Parameters<ApiClient['raw']>[0]) {
+async function statusOf(client: ComponentClient, request: Parameters<ComponentClient['raw']>[0]) {
   const { body } = await client.raw({ contentType: 'application/json', ...request })
   const chunks: Uint8Array[] = []
   for (let chunk = await body.read(); chunk !== undefined; chunk = await body.read()) chunks.push(chunk)
-  const status: { code: number; reason: string; message: string } = parsed(
+  const status: { code: number; reason: string; message: string } = parseJsonOutput(
     Buffer.concat(chunks).toString('utf8'),
   )
   return status
@@ -34,7 +34,7 @@ async function statusOf(client: ApiClient, request: Parameters<ApiClient['raw']>
 /** Asserts the format of the error and its exit code. */
 function expectError(
   t: Test,
-  result: CommandResult,
+  result: CliResult,
   expected: { code: string; exit: number; found: RegExp },
 ): void {
   t.equal(result.code, expected.exit, `${expected.code} exits with ${expected.exit}`)
@@ -100,9 +100,8 @@ void t.test(
 
     const up = await cluster.skedia('up', '--detach', '--json')
     t.equal(up.code, 1, 'up reports the missing member')
-    const last: { type: string; missing: readonly string[]; reasons: Record<string, string> } = parsed(
-      up.stdout.trim().split('\n').at(-1) ?? '',
-    )
+    const last: { type: string; missing: readonly string[]; reasons: Record<string, string> } =
+      parseJsonOutput(up.stdout.trim().split('\n').at(-1) ?? '')
     t.match(last, { type: 'degraded', missing: ['m2'], reasons: { m2: /damaged/ } })
     t.same(readFileSync(`${wal}/${segment}`).equals(bytes), true, 'nothing was truncated')
     const status = await cluster.status()
@@ -246,7 +245,7 @@ void t.test(
 )
 
 /** m2 is killed first: in its restart loop, it could read files from before and after the change. */
-async function restartM2(seconds: number, alter: (directory: string) => void): Promise<CommandResult> {
+async function restartM2(seconds: number, alter: (directory: string) => void): Promise<CliResult> {
   const directory = `${cluster.dir}/data/m2`
   await cluster.mustSkedia('kill', 'm2')
   rmSync(directory, { recursive: true })

@@ -5,14 +5,14 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { openStoreOf } from '../../cluster/state/store/open-store.ts'
-import type { Problem } from '../../lib/component/problem.ts'
+import type { ReportedProblem } from '../../lib/component/problem.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { ChildProcess } from '../../lib/platform/processes.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 
-export interface CommandResult {
+export interface CliResult {
   readonly code: number
   readonly stdout: string
   readonly stderr: string
@@ -37,13 +37,13 @@ export interface StatusRow {
   readonly term?: number | null
 }
 
-export interface Status {
+export interface StatusOutput {
   readonly members: readonly StatusRow[]
   readonly processes: readonly StatusRow[]
   readonly quorum: boolean
   readonly toleratesLosing: number
   readonly leader: string | null
-  readonly problems: readonly Problem[]
+  readonly problems: readonly ReportedProblem[]
 }
 
 export class E2eCluster {
@@ -73,7 +73,7 @@ export class E2eCluster {
 
   /** `cluster.json`. */
   get file(): { readonly id: string; readonly runtime: { readonly kind: string; readonly reason?: string } } {
-    return parsed(readFileSync(`${this.dir}/cluster.json`, 'utf8'))
+    return parseJsonOutput(readFileSync(`${this.dir}/cluster.json`, 'utf8'))
   }
 
   /** The server URL in the kubeconfig. */
@@ -90,7 +90,7 @@ export class E2eCluster {
   /** The caller closes the client. */
   openStore(): StoreClient {
     const text = readFileSync(`${this.dir}/cluster.json`, 'utf8')
-    return openStoreOf(this.platform, { dir: this.dir, cluster: parsed(text) })
+    return openStoreOf(this.platform, { dir: this.dir, cluster: parseJsonOutput(text) })
   }
 
   get #env(): Readonly<Record<string, string>> {
@@ -112,7 +112,7 @@ export class E2eCluster {
   }
 
   /** Runs a program with this cluster's environment; never throws for an exit code. */
-  async run(command: string, args: readonly string[]): Promise<CommandResult> {
+  async run(command: string, args: readonly string[]): Promise<CliResult> {
     const result = await this.platform.processes.run({
       command,
       args,
@@ -124,7 +124,7 @@ export class E2eCluster {
   }
 
   /** The `skedia` command on this cluster. */
-  skedia(command: string, ...args: readonly string[]): Promise<CommandResult> {
+  skedia(command: string, ...args: readonly string[]): Promise<CliResult> {
     return this.run(process.execPath, ['bin/skedia.js', command, ...args, '--name', this.name])
   }
 
@@ -150,12 +150,12 @@ export class E2eCluster {
   /** Starts the cluster in the background. @throws when it is not Ready */
   async up(...flags: readonly string[]): Promise<{ readonly type: string; readonly readyMs: number }> {
     const stdout = await this.mustSkedia('up', '--detach', '--json', ...flags)
-    return parsed(stdout.trim().split('\n').at(-1) ?? '{}')
+    return parseJsonOutput(stdout.trim().split('\n').at(-1) ?? '{}')
   }
 
-  async status(): Promise<Status> {
+  async status(): Promise<StatusOutput> {
     const { stdout } = await this.skedia('status', '-o', 'json')
-    return parsed(stdout)
+    return parseJsonOutput(stdout)
   }
 
   async purge(): Promise<void> {
@@ -166,8 +166,8 @@ export class E2eCluster {
   /** By name: the supervisor first, then its watchdog and the other processes. */
   pids(): ReadonlyMap<string, number> {
     const read = (name: string) => readFileSync(`${this.dir}/run/${name}.json`, 'utf8')
-    const children: readonly { name: string; pid: number }[] = parsed(read('processes'))
-    const supervisor = { name: 'supervisor', pid: parsed<{ pid: number }>(read('supervisor')).pid }
+    const children: readonly { name: string; pid: number }[] = parseJsonOutput(read('processes'))
+    const supervisor = { name: 'supervisor', pid: parseJsonOutput<{ pid: number }>(read('supervisor')).pid }
     return new Map([supervisor, ...children].map(({ name, pid }) => [name, pid]))
   }
 
@@ -203,6 +203,6 @@ export class E2eCluster {
 }
 
 /** Parses Skedia's own JSON without validating its type. */
-export function parsed<T>(text: string): T {
+export function parseJsonOutput<T>(text: string): T {
   return JSON.parse(text) as T
 }

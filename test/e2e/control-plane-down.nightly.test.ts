@@ -5,10 +5,10 @@ import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { sleep } from '../../lib/platform/clock.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
-import { requestFromNode, runningContainers, User } from './user.ts'
+import { requestFromNode, runningContainerIds, E2eUser } from './user.ts'
 
 const cluster = new E2eCluster('plane-down', 21600)
-const user = new User(cluster)
+const user = new E2eUser(cluster)
 const outageMs = 60_000
 
 t.setTimeout(testTimeoutMs)
@@ -34,7 +34,7 @@ void t.test('a minute without a control plane', { timeout: testTimeoutMs }, asyn
   if (cluster.hasRealPods) {
     const [victim] = await crashOneContainer()
     await cluster.waitFor('the kubelet restarts the container without a control plane', 40_000, async () => {
-      const now = await runningContainers(cluster)
+      const now = await runningContainerIds(cluster)
       return now.length === 2 && !now.includes(victim ?? '')
     })
     t.pass('the kubelet restarted the container that crashed')
@@ -67,7 +67,7 @@ void t.test('a minute without a control plane', { timeout: testTimeoutMs }, asyn
 
 /** Simulates a crash by killing a container's init process. Returns the container's id. */
 async function crashOneContainer(): Promise<readonly string[]> {
-  const [id] = await runningContainers(cluster)
+  const [id] = await runningContainerIds(cluster)
   if (id === undefined) throw new Error('no container runs')
   const state = (await cluster.run('runc', ['state', id])).stdout
   const pid = Number(/"pid": (\d+)/.exec(state)?.[1])

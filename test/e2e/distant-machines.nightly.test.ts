@@ -4,7 +4,7 @@ import t from 'tap'
 import { skip } from '../../lib/platform/testing/skip.ts'
 import { testTimeoutMs } from './cluster.ts'
 import { describeWrites, endure, enduranceMs } from './endurance.ts'
-import { Lan } from './machines.ts'
+import { E2eLan } from './machines.ts'
 
 const timeout = enduranceMs + testTimeoutMs
 
@@ -13,7 +13,7 @@ t.setTimeout(timeout)
 void t.test('across a slow and lossy network, writes succeed and leaders stay', { timeout }, async (t) => {
   if (process.getuid?.() !== 0) return skip(t, 'needs root')
   if (!existsSync('/usr/bin/wirefilter')) return skip(t, 'needs vde-switch and vde-wirefilter')
-  const lan = new Lan()
+  const lan = new E2eLan()
   t.teardown(() => lan.close())
   const first = await lan.addMachine()
   const others = [await lan.addMachine(), await lan.addMachine()]

@@ -1,10 +1,10 @@
 /** Kills each kind of process once during a rollout. Every rollout must complete. */
 import t from 'tap'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
-import { User } from './user.ts'
+import { E2eUser } from './user.ts'
 
 const cluster = new E2eCluster('each-process', 21400)
-const user = new User(cluster)
+const user = new E2eUser(cluster)
 
 t.setTimeout(testTimeoutMs)
 t.teardown(async () => {

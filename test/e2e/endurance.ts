@@ -5,7 +5,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import { fieldOf } from '../../lib/api/meta/json.ts'
 import type { E2eCluster } from './cluster.ts'
-import { User } from './user.ts'
+import { E2eUser } from './user.ts'
 
 const minuteMs = 60_000
 export const enduranceMs = 10 * minuteMs
@@ -47,7 +47,7 @@ export async function endure(
   const failures: string[] = []
   const write = async (cluster: E2eCluster): Promise<void> => {
     while (Date.now() < startMs + enduranceMs) {
-      const user = new User(cluster)
+      const user = new E2eUser(cluster)
       const sentMs = Date.now()
       const object = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { generateName: 'endurance-' } }
       try {

@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
 import t from 'tap'
-import { definitionOf } from '../../apiserver/custom-resources/definitions.fixture.ts'
+import { testDefinition } from '../../apiserver/custom-resources/definitions.fixture.ts'
 import { largeDefinition } from '../../apiserver/custom-resources/operators.fixture.ts'
 import { readBody } from '../../apiserver/pipeline/read-body.ts'
 import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
@@ -196,7 +196,7 @@ void t.test('500 CRDs that are created at once are all served', { ...nightly }, 
       await call(
         'POST',
         definitions,
-        definitionOf({ names: { plural: `w${n}s`, singular: `w${n}`, kind: `W${n}`, shortNames: [] } }),
+        testDefinition({ names: { plural: `w${n}s`, singular: `w${n}`, kind: `W${n}`, shortNames: [] } }),
       )
   }
   await timed('500 definitions are served', async () => {

@@ -13,7 +13,7 @@ import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { pick, type Random, seededRandom } from '../../lib/platform/random.ts'
 import { etcdMethods } from '../../store/etcd-protocol/methods.ts'
 import { startStoreMember } from '../../store/index.ts'
-import { StoreCluster } from '../../harness/real/store-cluster.ts'
+import { RealStoreCluster } from '../../harness/real/store-cluster.ts'
 import { hasEtcd } from '../processes/store-tools.ts'
 import { skip } from '../../lib/platform/testing/skip.ts'
 
@@ -378,7 +378,7 @@ if (!hasEtcd()) {
     })
   const both = async () => {
     rmSync(directory, { recursive: true, force: true })
-    const etcd = new StoreCluster({
+    const etcd = new RealStoreCluster({
       program: 'etcd',
       dir: `${directory}/etcd`,
       basePort,

@@ -12,7 +12,11 @@ import { createCa, issueCertificate } from '../../lib/platform/node/certificates
 import { storeClientConformance } from '../../store/client/conformance/store-client.conformance.ts'
 import { createEtcdClient } from '../../store/client/index.ts'
 import { prefixEnd } from '../../store/client/store-client.ts'
-import { StoreCluster, type StoreClusterOptions, type TlsFiles } from '../../harness/real/store-cluster.ts'
+import {
+  RealStoreCluster,
+  type StoreClusterOptions,
+  type TlsFiles,
+} from '../../harness/real/store-cluster.ts'
 import { hasEtcd } from '../processes/store-tools.ts'
 import { E2eCluster } from './cluster.ts'
 import { skip } from '../../lib/platform/testing/skip.ts'
@@ -24,7 +28,7 @@ const { platform } = cluster
 const settleTimeoutMs = 60_000
 const members = [0, 1, 2]
 
-async function restart(etcd: StoreCluster, member: number): Promise<void> {
+async function restart(etcd: RealStoreCluster, member: number): Promise<void> {
   if (etcd.child(member) === undefined) etcd.spawn(member, { members, state: 'new' })
   await etcd.untilListening(member)
 }
@@ -42,11 +46,11 @@ function inTime<T>(promise: Promise<T>): Promise<T> {
   )
 }
 
-function connectTo(etcd: StoreCluster, tls: TlsIdentity | undefined) {
+function connectTo(etcd: RealStoreCluster, tls: TlsIdentity | undefined) {
   return createEtcdClient(platform, { endpoints: members.map((member) => etcd.clientAddress(member)), tls })
 }
 
-function conformance(name: string, etcd: StoreCluster, tls?: TlsIdentity): void {
+function conformance(name: string, etcd: RealStoreCluster, tls?: TlsIdentity): void {
   let runs = 0
   const connect = () => connectTo(etcd, tls)
   const create = async () => {
@@ -76,7 +80,7 @@ async function configMaps(): Promise<readonly string[]> {
   return stdout.split('\n').filter((line) => line.startsWith('configmap/e2e-'))
 }
 
-async function aClusterOnIt(etcd: StoreCluster, files: TlsFiles, tls: TlsIdentity): Promise<void> {
+async function aClusterOnIt(etcd: RealStoreCluster, files: TlsFiles, tls: TlsIdentity): Promise<void> {
   await t.test('kubectl keeps working when the etcd leader is killed', async (t) => {
     const tlsFlags = [
       '--etcd-cafile',
@@ -165,10 +169,10 @@ async function makeTls(dir: string): Promise<{ readonly files: TlsFiles; readonl
   return { files, identity: { certificateAuthority: ca.certificate, certificate, privateKey } }
 }
 
-const processes: StoreCluster[] = []
+const processes: RealStoreCluster[] = []
 
-async function started(options: Omit<StoreClusterOptions, 'dir'>, name: string): Promise<StoreCluster> {
-  const etcd = new StoreCluster({
+async function started(options: Omit<StoreClusterOptions, 'dir'>, name: string): Promise<RealStoreCluster> {
+  const etcd = new RealStoreCluster({
     ...options,
     flags: ['--heartbeat-interval=50', '--election-timeout=500'],
     dir: `${tmpdir()}/skedia-e2e-${name}`,

@@ -4,19 +4,19 @@
  */
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { until } from '../../harness/real/children.ts'
-import { StoreCluster } from '../../harness/real/store-cluster.ts'
+import { pollUntil } from '../../harness/real/children.ts'
+import { RealStoreCluster } from '../../harness/real/store-cluster.ts'
 import { Etcdctl, etcdctlPath, type RunningCtl } from './etcdctl.ts'
 
 t.setTimeout(600_000)
 
-const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-etcdctl`, basePort: 27_600 })
+const store = new RealStoreCluster({ dir: `${tmpdir()}/skedia-e2e-etcdctl`, basePort: 27_600 })
 const urls = [0, 1, 2].map((index) => store.clientUrl(index))
 const ctl = new Etcdctl(urls)
 
 /** Waits for `count` keys under `prefix`. Each lock or election contender has one. */
 function untilKeys(prefix: string, count: number): Promise<void> {
-  return until(`${count} keys under ${prefix}`, async () => {
+  return pollUntil(`${count} keys under ${prefix}`, async () => {
     const keys = await ctl.must(['get', '--prefix', '--keys-only', prefix])
     return keys.split('\n').filter((line) => line !== '').length === count
   })
@@ -24,7 +24,7 @@ function untilKeys(prefix: string, count: number): Promise<void> {
 
 /** Waits until all members have been connected for 5 s, which a membership change requires, as in etcd. */
 function untilHealthy(): Promise<void> {
-  return until('all voters to count as healthy', async () => {
+  return pollUntil('all voters to count as healthy', async () => {
     return (await store.metrics('skedia_store_healthy_voters', 3)).every((voters) => voters === 3)
   })
 }
@@ -59,7 +59,7 @@ if (etcdctlPath === undefined) {
 } else {
   t.before(async () => {
     await store.start(3)
-    await until('a leader', async () => (await ctl.run(['endpoint', 'health'])).code === 0)
+    await pollUntil('a leader', async () => (await ctl.run(['endpoint', 'health'])).code === 0)
   })
   t.teardown(() => store.close())
 
@@ -114,14 +114,14 @@ if (etcdctlPath === undefined) {
     const { header } = JSON.parse(await ctl.must(['put', 'news/0', 'old', '-w=json']))
     const now = ctl.begin(['watch', '--prefix', 'news/', '--prev-kv'])
     const past = ctl.begin(['watch', '--prefix', `--rev=${header.revision}`, 'news/'])
-    await until('both watches', async () => {
+    await pollUntil('both watches', async () => {
       const watchers = await store.metrics('etcd_debugging_mvcc_watcher_total', 3)
       return past.stdout().includes('old') && watchers.reduce((sum, each) => sum + each) === 2
     })
     await ctl.must(['put', 'news/1', 'first'])
     await ctl.must(['put', 'news/1', 'second'])
     await ctl.must(['del', 'news/1'])
-    await until('three events', () => now.stdout().includes('DELETE') && past.stdout().includes('DELETE'))
+    await pollUntil('three events', () => now.stdout().includes('DELETE') && past.stdout().includes('DELETE'))
     t.equal(
       now.stdout(),
       'PUT\nnews/1\nfirst\nPUT\nnews/1\nfirst\nnews/1\nsecond\nDELETE\nnews/1\nsecond\nnews/1\n\n',
@@ -153,12 +153,12 @@ if (etcdctlPath === undefined) {
   void t.test('a lock has one holder and passes to a waiter', async (t) => {
     t.equal(await ctl.must(['lock', 'door', 'echo', 'inside']), 'inside')
     const first = ctl.begin(['lock', 'door'])
-    await until('the first holder', () => first.stdout().startsWith('door/'))
+    await pollUntil('the first holder', () => first.stdout().startsWith('door/'))
     const second = ctl.begin(['lock', 'door'])
     await untilKeys('door/', 2)
     t.equal(second.stdout(), '', 'the second waits')
     await end(first)
-    await until('the second holder', () => second.stdout().startsWith('door/'))
+    await pollUntil('the second holder', () => second.stdout().startsWith('door/'))
     t.not(second.stdout(), first.stdout())
     await end(second)
     t.equal(await ctl.must(['get', '--prefix', 'door']), '', 'no lock keys remain')
@@ -166,14 +166,14 @@ if (etcdctlPath === undefined) {
 
   void t.test('an election has one observable winner and a successor', async (t) => {
     const first = ctl.begin(['elect', 'chair', 'ann'])
-    await until('ann', () => first.stdout().includes('ann'))
+    await pollUntil('ann', () => first.stdout().includes('ann'))
     const observer = ctl.begin(['elect', '-l', 'chair'])
-    await until('ann to be seen', () => observer.stdout().includes('ann'))
+    await pollUntil('ann to be seen', () => observer.stdout().includes('ann'))
     const second = ctl.begin(['elect', 'chair', 'bob'])
     await untilKeys('chair/', 2)
     t.equal(second.stdout(), '')
     await end(first)
-    await until('bob', () => second.stdout().includes('bob') && observer.stdout().includes('bob'))
+    await pollUntil('bob', () => second.stdout().includes('bob') && observer.stdout().includes('bob'))
     await end(second)
     await end(observer)
   })
@@ -195,7 +195,7 @@ if (etcdctlPath === undefined) {
       /\| +ENDPOINT +\| +ID +\| VERSION \| DB SIZE \|/,
     )
     // Each member hashes what it has applied, and one may lag briefly.
-    await until('all to have the same hash', async () => {
+    await pollUntil('all to have the same hash', async () => {
       const lines = (await ctl.must(['endpoint', 'hashkv'])).split('\n')
       const hashes = new Set(lines.map((line) => line.split(', ')[1]))
       return hashes.size === 1 && !hashes.has('0')
@@ -248,7 +248,7 @@ if (etcdctlPath === undefined) {
     const id = /^Member +([0-9a-f]+) added to cluster/.exec(added)?.[1] ?? ''
     // A member lists what it has applied, and may lag briefly.
     const listed = (line: string, isListed = true) =>
-      until(
+      pollUntil(
         `${line} to be ${isListed ? 'listed' : 'unlisted'}`,
         async () => (await ctl.must(['member', 'list'])).includes(line) === isListed,
       )
@@ -259,7 +259,7 @@ if (etcdctlPath === undefined) {
     )
     store.spawn(3, { members: [0, 1, 2, 3], state: 'existing' })
     await store.untilListening(3)
-    await until(
+    await pollUntil(
       'the learner to be promoted',
       async () => (await ctl.run(['member', 'promote', id])).code === 0,
     )
@@ -286,7 +286,7 @@ if (etcdctlPath === undefined) {
     const target = (await endpoints()).find((each) => each.id !== id)
     const moved = await ctl.must(['move-leader', target?.id ?? ''], { endpoints: [url] })
     t.equal(moved, `Leadership transferred from ${id} to ${target?.id}`)
-    await until('the move to be seen', async () => (await leader()).id === target?.id)
+    await pollUntil('the move to be seen', async () => (await leader()).id === target?.id)
     const other = (await endpoints()).find((each) => !each.isLeader)
     t.match(
       await ctl.mustFail(['move-leader', id], { endpoints: [other?.url ?? ''] }),
@@ -336,20 +336,20 @@ if (etcdctlPath === undefined) {
     const index = urls.indexOf(url)
     await store.stop(index, 'SIGKILL')
     const rest = urls.filter((each) => each !== url)
-    await until(
+    await pollUntil(
       'writes to resume',
       async () => (await ctl.run(['put', 'after', 'the death'], { endpoints: rest })).code === 0,
     )
     t.match((await ctl.run(['endpoint', 'health'])).stderr, new RegExp(`${url} is unhealthy`))
     store.spawn(index, { members: [0, 1, 2], state: 'new' })
     await store.untilListening(index)
-    await until('it to have caught up', async () => {
+    await pollUntil('it to have caught up', async () => {
       const found = await ctl.run(['get', '--print-value-only', '--consistency=s', 'after'], {
         endpoints: [url],
       })
       return found.stdout.trim() === 'the death'
     })
-    await until('all to be healthy', async () => (await ctl.run(['endpoint', 'health'])).code === 0)
+    await pollUntil('all to be healthy', async () => (await ctl.run(['endpoint', 'health'])).code === 0)
   })
 
   void t.test('etcdctl check perf completes', { timeout: 150_000 }, async (t) => {

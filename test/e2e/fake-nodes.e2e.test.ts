@@ -3,10 +3,10 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
 import { issueCertificate } from '../../lib/platform/node/certificates.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
-import { User } from './user.ts'
+import { E2eUser } from './user.ts'
 
 const cluster = new E2eCluster('fake-nodes', 22_800)
-const user = new User(cluster)
+const user = new E2eUser(cluster)
 const options = { timeout: testTimeoutMs }
 t.setTimeout(2 * testTimeoutMs)
 t.teardown(async () => {

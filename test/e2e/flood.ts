@@ -1,5 +1,5 @@
 /** Administrator clients that create ConfigMaps as fast as they can, and ignore Retry-After. */
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import { readAll } from '../../lib/platform/async/read-all.ts'
 import { adminClient } from '../bench/cluster/workload.ts'
@@ -17,7 +17,7 @@ export class Flood {
   /** Responses with status 429 and a Retry-After header. */
   rejected = 0
   readonly #cluster: E2eCluster
-  readonly #client: ApiClient
+  readonly #client: ComponentClient
   readonly #loops: Promise<void>[] = []
   #isStopped = false
 

@@ -1,7 +1,7 @@
 /** Forks the store's history twice, and follows each piece of advice that `skedia status` gives. */
 import { cpSync, renameSync, rmSync } from 'node:fs'
 import t from 'tap'
-import type { Problem } from '../../lib/component/problem.ts'
+import type { ReportedProblem } from '../../lib/component/problem.ts'
 import { skipFile } from '../../lib/platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { hasKubectl } from './user.ts'
@@ -52,7 +52,7 @@ async function fork(round: string): Promise<void> {
 }
 
 /** Returns the output of the last command. */
-async function follow({ fixes }: Problem, purpose: string): Promise<string> {
+async function follow({ fixes }: ReportedProblem, purpose: string): Promise<string> {
   let output = ''
   for (const { command } of fixes.filter(({ why }) => why?.startsWith(purpose))) {
     const [, name = '', ...args] = command.split(' ')

@@ -8,10 +8,10 @@ import { configMaps } from '../../lib/api/core/config-map.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { RealSite } from './real-site.ts'
 import { StepKiller } from './step-killer.ts'
-import { User } from './user.ts'
+import { E2eUser } from './user.ts'
 
 const cluster = new E2eCluster('interruptions', 23_600)
-const user = new User(cluster)
+const user = new E2eUser(cluster)
 const site = new RealSite(() => new Map([['local', cluster]]))
 const scratch = mkdtempSync(`${tmpdir()}/skedia-interruptions-`)
 const killer = new StepKiller(scratch)

@@ -7,7 +7,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os'
 import { issueCertificate } from '../../lib/platform/node/certificates.ts'
 import { skipFile } from '../../lib/platform/testing/skip.ts'
-import { Lan } from './machines.ts'
+import { E2eLan } from './machines.ts'
 import { RealSite } from './real-site.ts'
 import { StepKiller } from './step-killer.ts'
 import { WriteLoad } from './write-load.ts'
@@ -17,7 +17,7 @@ if (process.getuid?.() !== 0) skipFile(t, 'needs root')
 const scratch = mkdtempSync(`${tmpdir()}/skedia-interruptions-`)
 const killer = new StepKiller(scratch)
 process.env['NODE_OPTIONS'] = killer.nodeOptions
-const lan = new Lan()
+const lan = new E2eLan()
 const machines = [await lan.addMachine(), await lan.addMachine(), await lan.addMachine()] as const
 const [first, second, third] = machines
 const site = new RealSite(() => new Map(machines.map((machine) => [machine.address, machine])))

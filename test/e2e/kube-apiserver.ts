@@ -14,7 +14,7 @@ import { sleep } from '../../lib/platform/clock.ts'
 import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
 import { createTokenKey } from '../../lib/platform/node/token-key.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { end, start } from '../../harness/real/children.ts'
+import { end, startChild } from '../../harness/real/children.ts'
 
 const readyTimeoutMs = 120_000
 const commandTimeoutMs = 60_000
@@ -134,7 +134,7 @@ export class KubeApiserver {
       ...(hasFlag('authorization-mode=') ? [] : ['--authorization-mode=RBAC']),
       ...flags,
     ]
-    this.#child = start({ path: binary, args, name: 'apiserver', directory: dir })
+    this.#child = startChild({ path: binary, args, name: 'apiserver', directory: dir })
     await this.#untilReady()
   }
 

@@ -3,14 +3,14 @@ import t, { type Test } from 'tap'
 import { issueCertificate } from '../../lib/platform/node/certificates.ts'
 import { readAllText } from '../../lib/platform/async/read-all.ts'
 import { skip, skipFile } from '../../lib/platform/testing/skip.ts'
-import { E2eCluster, parsed, testTimeoutMs } from './cluster.ts'
-import { hasKubectl, User } from './user.ts'
+import { E2eCluster, parseJsonOutput, testTimeoutMs } from './cluster.ts'
+import { hasKubectl, E2eUser } from './user.ts'
 
 if (!hasKubectl()) skipFile(t, 'needs kubectl')
 
 const cluster = new E2eCluster('kubelet', 19_400)
 const { files, network } = cluster.platform
-const user = new User(cluster)
+const user = new E2eUser(cluster)
 const http = network.httpClient({ tls: { isUnverified: true }, connectTimeoutMs: 30_000 })
 const timeout = testTimeoutMs
 const waitMs = 90_000
@@ -37,7 +37,7 @@ async function tokenOf(account: string): Promise<string> {
   const response = await kubectl(
     `create --raw /api/v1/namespaces/default/serviceaccounts/${account}/token -f ${request}`,
   )
-  return parsed<{ status: { token: string } }>(response).status.token
+  return parseJsonOutput<{ status: { token: string } }>(response).status.token
 }
 
 const manifests = `

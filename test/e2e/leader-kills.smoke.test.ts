@@ -1,7 +1,7 @@
 /** Three leaders are killed in a row while a client writes; every acknowledged write is read back. */
 import t from 'tap'
 import { prefixEnd, StoreError } from '../../store/client/index.ts'
-import { E2eCluster, parsed } from './cluster.ts'
+import { E2eCluster, parseJsonOutput } from './cluster.ts'
 
 /** `npm test` must pass on a fraction of a core, so no step has a shorter limit than the whole file. */
 const timeoutMs = 3_600_000
@@ -40,7 +40,7 @@ void t.test('no acknowledged write is lost or applied twice in three leader kill
   const writers = Promise.all(Array.from({ length: 4 }, writer))
   const leaders: string[] = []
   for (let round = 1; round <= 3; round += 1) {
-    const killed: { name: string; failoverMs: number; lost: number; duplicated: number } = parsed(
+    const killed: { name: string; failoverMs: number; lost: number; duplicated: number } = parseJsonOutput(
       await cluster.mustSkedia('kill', 'leader', '--json'),
     )
     t.match(
@@ -80,5 +80,5 @@ void t.test('the history of concurrent clients is linearizable while the leader 
   const flags = ['--faults', 'kill', '--time', '5s', '--clients', '3', '--seed', '1', '--json']
   const { code, stdout, stderr } = await cluster.skedia('check', ...flags, '--runs', `${cluster.dir}/runs`)
   t.equal(code, 0, `${stdout}${stderr}`)
-  t.match(parsed(stdout), { faults: [{ fault: { kind: 'kill', target: 'leader' } }] })
+  t.match(parseJsonOutput(stdout), { faults: [{ fault: { kind: 'kill', target: 'leader' } }] })
 })

@@ -6,10 +6,10 @@ import { nodes } from '../../lib/api/core/node.ts'
 import { pods } from '../../lib/api/core/pod.ts'
 import { E2eCluster, testTimeoutMs as timeout } from './cluster.ts'
 import { controlPlaneLayout, loseEachMachine, tolerantLayout } from './local-machines.ts'
-import { User } from './user.ts'
+import { E2eUser } from './user.ts'
 
 const cluster = new E2eCluster('local-machines', 18_200)
-const user = new User(cluster)
+const user = new E2eUser(cluster)
 t.setTimeout(2 * timeout)
 t.before(() => cluster.create('--default-machines=3', '--timeout=200'))
 t.teardown(() => {

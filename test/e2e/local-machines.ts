@@ -5,13 +5,13 @@ import type { Test } from 'tap'
 import { processNamed, readClusterFile } from '../../cluster/definition/cluster-file.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { defined } from '../../lib/platform/assert.ts'
-import { type E2eCluster, parsed, testTimeoutMs } from './cluster.ts'
+import { type E2eCluster, parseJsonOutput, testTimeoutMs } from './cluster.ts'
 import { FailureTrials } from './failures/trials.ts'
 
 /** Waits until `status` says that one machine can be lost, and returns the processes of each. */
 export function tolerantLayout(cluster: E2eCluster): Promise<string> {
   return cluster.waitFor('a tolerance of one machine', testTimeoutMs / 3, async () => {
-    const status = parsed<ClusterStatus>((await cluster.skedia('status', '-o', 'json')).stdout)
+    const status = parseJsonOutput<ClusterStatus>((await cluster.skedia('status', '-o', 'json')).stdout)
     return (
       status.toleratesLosingMachines === 1 &&
       status.machines?.map(({ processes }) => processes?.join(' ')).join(', ')

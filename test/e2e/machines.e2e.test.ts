@@ -9,11 +9,11 @@ import { fetchText } from '../../lib/platform/connections/http-text.ts'
 import { clusterIdentity } from '../../cluster/state/pki/identities.ts'
 import { skip } from '../../lib/platform/testing/skip.ts'
 import { testTimeoutMs } from './cluster.ts'
-import { Lan, type Machine, serveFrom } from './machines.ts'
+import { E2eLan, type E2eMachine, serveFrom } from './machines.ts'
 import { responsesOf } from './user.ts'
 import { WriteLoad } from './write-load.ts'
 
-const lan = new Lan()
+const lan = new E2eLan()
 const load = new WriteLoad()
 
 t.setTimeout(2 * testTimeoutMs)
@@ -117,7 +117,7 @@ void t.test(
 )
 
 /** One follower drops what the other sends to its peer port. All else passes, including the heartbeats. */
-async function checkFirewall(t: Test, machines: readonly Machine[], observer: Machine): Promise<void> {
+async function checkFirewall(t: Test, machines: readonly E2eMachine[], observer: E2eMachine): Promise<void> {
   const { leader } = await observer.status()
   const followers = machines.filter((_, at) => `m${at + 1}` !== leader)
   const one = defined(followers[0], 'a follower')

@@ -8,13 +8,13 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import { skipFile } from '../../lib/platform/testing/skip.ts'
 import { testTimeoutMs } from './cluster.ts'
-import { Lan, Machine, serveFrom } from './machines.ts'
+import { E2eLan, E2eMachine, serveFrom } from './machines.ts'
 import { responsesOf } from './user.ts'
 import { WriteLoad } from './write-load.ts'
 
 if (process.getuid?.() !== 0) skipFile(t, 'needs root')
 
-const lan = new Lan()
+const lan = new E2eLan()
 const scratch = mkdtempSync(`${tmpdir()}/skedia-machines-`)
 const options = { timeout: 3 * testTimeoutMs }
 let load = new WriteLoad()
@@ -27,32 +27,32 @@ t.afterEach(async () => {
 })
 t.teardown(() => rmSync(scratch, { recursive: true }))
 
-async function founder(...flags: readonly string[]): Promise<Machine> {
+async function founder(...flags: readonly string[]): Promise<E2eMachine> {
   const machine = await lan.addMachine()
   await machine.up('--advertise-address', machine.address, ...flags)
   return machine
 }
 
-async function joined(through: Machine, role: MachineRole = 'control-plane'): Promise<Machine> {
+async function joined(through: E2eMachine, role: MachineRole = 'control-plane'): Promise<E2eMachine> {
   const machine = await lan.addMachine()
   await machine.join(through, role)
   return machine
 }
 
-function tolerates(machine: Machine, count: number): Promise<unknown> {
+function tolerates(machine: E2eMachine, count: number): Promise<unknown> {
   return machine.waitFor(`a tolerance of ${count}`, 60_000, async () => {
     const { quorum, toleratesLosing } = await machine.status()
     return quorum && toleratesLosing === count
   })
 }
 
-function healthy(machine: Machine): Promise<unknown> {
+function healthy(machine: E2eMachine): Promise<unknown> {
   return machine.waitFor('no problems', 60_000, async () =>
     (await machine.status()).problems.every(({ code }) => code === 'disk-low'),
   )
 }
 
-async function writeSome(machine: Machine): Promise<void> {
+async function writeSome(machine: E2eMachine): Promise<void> {
   const count = load.acknowledged.length
   load.start(() => machine.user.client)
   await machine.waitFor('writes', 30_000, async () => load.acknowledged.length > count + 5)

@@ -10,8 +10,8 @@ import { pods } from '../../lib/api/core/pod.ts'
 import { services } from '../../lib/api/core/service.ts'
 import { clusterPaths, type MachineRole } from '../../cluster/definition/cluster-file.ts'
 import type { Trace } from '../../lib/trace/trace.ts'
-import { type CommandResult, E2eCluster } from './cluster.ts'
-import { User } from './user.ts'
+import { type CliResult, E2eCluster } from './cluster.ts'
+import { E2eUser } from './user.ts'
 
 /**
  * Test files that run side by side have separate networks, but share `/run/netns` and the state directory.
@@ -29,10 +29,10 @@ function ip(lines: readonly string[], namespace?: string): void {
   })
 }
 
-export class Machine extends E2eCluster {
+export class E2eMachine extends E2eCluster {
   address: string
   readonly namespace: string
-  readonly user: User = new User(this)
+  readonly user: E2eUser = new E2eUser(this)
 
   constructor(number: number) {
     super(`${prefix}-${number}`, 6443)
@@ -44,12 +44,12 @@ export class Machine extends E2eCluster {
     return `https://${this.address}:6443`
   }
 
-  override run(command: string, args: readonly string[]): Promise<CommandResult> {
+  override run(command: string, args: readonly string[]): Promise<CliResult> {
     const enter = [`--net=/run/netns/${this.namespace}`, 'env', `XDG_STATE_HOME=${this.dir}-state`]
     return super.run('nsenter', [...enter, command, ...args])
   }
 
-  override skedia(command: string, ...args: readonly string[]): Promise<CommandResult> {
+  override skedia(command: string, ...args: readonly string[]): Promise<CliResult> {
     return super.skedia(command, ...args, '--dir', this.dir)
   }
 
@@ -58,7 +58,7 @@ export class Machine extends E2eCluster {
     return (await this.mustSkedia('token', '--role', role, ...flags)).trim().split(' ').slice(2)
   }
 
-  async join(through: Machine, role: MachineRole): Promise<void> {
+  async join(through: E2eMachine, role: MachineRole): Promise<void> {
     await this.mustSkedia('join', ...(await through.joinArguments(role)), '--detach')
   }
 
@@ -94,15 +94,15 @@ export class Machine extends E2eCluster {
   }
 }
 
-export class Lan {
+export class E2eLan {
   /** The test's own address. */
   readonly address: string = `${subnet}.254`
-  readonly #machines: Machine[] = []
+  readonly #machines: E2eMachine[] = []
   readonly #filters: ChildProcess[] = []
 
-  async addMachine(): Promise<Machine> {
+  async addMachine(): Promise<E2eMachine> {
     if (this.#machines.length === 0) this.#createBridge()
-    const machine = new Machine(this.#machines.length + 1)
+    const machine = new E2eMachine(this.#machines.length + 1)
     const { namespace, address } = machine
     this.#machines.push(machine)
     await this.#remove(machine)
@@ -121,7 +121,7 @@ export class Lan {
    * two tap devices, because not every kernel has netem.
    */
   async impair(
-    machine: Machine,
+    machine: E2eMachine,
     link: { readonly delayMs: number; readonly lossPercent: number },
   ): Promise<void> {
     const { namespace } = machine
@@ -157,7 +157,7 @@ export class Lan {
     this.#removeBridge()
   }
 
-  async #remove(machine: Machine): Promise<void> {
+  async #remove(machine: E2eMachine): Promise<void> {
     machine.user.close()
     if (!existsSync(`/run/netns/${machine.namespace}`)) return
     await machine.purge()
@@ -182,7 +182,7 @@ export class Lan {
 }
 
 /** Runs the sample web server on one node behind a Service, and returns the Service's URL. */
-export async function serveFrom({ user }: Machine, nodeName: string): Promise<string> {
+export async function serveFrom({ user }: E2eMachine, nodeName: string): Promise<string> {
   await user.client.resource(pods, 'default').create({
     apiVersion: 'v1',
     kind: 'Pod',

@@ -8,12 +8,12 @@ import { fakeShell } from '../../cluster/host/testing/fakes.ts'
 import { sleep } from '../../lib/platform/clock.ts'
 import { issueCertificate } from '../../lib/platform/node/certificates.ts'
 import { nightly } from '../../lib/platform/testing/skip.ts'
-import { E2eCluster, parsed, type Status, testTimeoutMs } from './cluster.ts'
-import { User } from './user.ts'
+import { E2eCluster, parseJsonOutput, type StatusOutput, testTimeoutMs } from './cluster.ts'
+import { E2eUser } from './user.ts'
 import { WriteLoad } from './write-load.ts'
 
 const cluster = new E2eCluster('operations', 23_000)
-const user = new User(cluster)
+const user = new E2eUser(cluster)
 const load = new WriteLoad()
 const scratch = mkdtempSync(`${tmpdir()}/skedia-operations-`)
 const options = { timeout: testTimeoutMs }
@@ -96,14 +96,14 @@ void t.test('a pod moves from a removed node to an added one', { ...options }, a
 void t.test('the founding member can be removed, and no write is lost', { ...options }, async (t) => {
   await cluster.mustSkedia('member', 'remove', 'm1')
   await load.stop()
-  t.match(parsed(await cluster.mustSkedia('member', 'list', '--json')), {
+  t.match(parseJsonOutput(await cluster.mustSkedia('member', 'list', '--json')), {
     members: [{ name: 'm2' }, { name: 'm3' }],
   })
   t.same(await load.lost(user.client), [])
 })
 
 void t.test('an upgrade replaces every process', { ...options }, async (t) => {
-  const pids = ({ members, processes }: Status) => [...members, ...processes].map(({ pid }) => pid)
+  const pids = ({ members, processes }: StatusOutput) => [...members, ...processes].map(({ pid }) => pid)
   const before = pids(await cluster.status())
   t.match(await cluster.mustSkedia('upgrade'), /saved a backup/)
   t.same(

@@ -8,13 +8,13 @@ import { version } from '../../cluster/version.ts'
 import { skip } from '../../lib/platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { buildRelease, release020 } from './earlier-release.ts'
-import { responsesOf, requestFromNode, runningContainers, User } from './user.ts'
+import { responsesOf, requestFromNode, runningContainerIds, E2eUser } from './user.ts'
 import { WriteLoad } from './write-load.ts'
 
 const cluster = new E2eCluster('operations-long', 23_200)
 const copy = new E2eCluster('operations-copy', 23_400)
-const user = new User(cluster)
-const copyUser = new User(copy)
+const user = new E2eUser(cluster)
+const copyUser = new E2eUser(copy)
 const load = new WriteLoad()
 const scratch = mkdtempSync(`${tmpdir()}/skedia-operations-`)
 
@@ -49,7 +49,7 @@ void t.test(
     await user.rolledOut('web')
     const url = `http://${await user.clusterIp('web')}/`
     await cluster.waitFor('the Service', 30_000, () => requestFromNode(cluster, url))
-    const containers = await runningContainers(cluster)
+    const containers = await runningContainerIds(cluster)
     load.start(() => user.client)
 
     writeFileSync(`${scratch}/broken.cjs`, "if (process.argv[2] === 'apiserver') process.exit(1)")
@@ -70,7 +70,7 @@ void t.test(
     })
     while (isUpgrading) await responsesOf(cluster, url, 20)
     t.match(await upgrade, { code: 0, stderr: /^$/ })
-    t.same(await runningContainers(cluster), containers, 'no container was restarted')
+    t.same(await runningContainerIds(cluster), containers, 'no container was restarted')
     t.match(cluster.file, { skediaVersion: version })
 
     for (const tolerance of ['1 of 4', '2 of 5'])
@@ -87,12 +87,12 @@ void t.test(
     t.same(await load.lost(user.client), [])
 
     await cluster.mustSkedia('backup', `${scratch}/backup.tar`)
-    const podCidrOf = async ({ client }: User) => (await client.resource(nodes).get('n2')).spec.podCIDR
+    const podCidrOf = async ({ client }: E2eUser) => (await client.resource(nodes).get('n2')).spec.podCIDR
     const original = await podCidrOf(user)
     await cluster.mustSkedia('down')
     await copy.create('--restore', `${scratch}/backup.tar`)
     t.not(await podCidrOf(copyUser), original, 'a copy on the same machine has its own pod range')
-    await copy.waitFor('the restored pod', 60_000, async () => (await runningContainers(copy)).length > 0)
+    await copy.waitFor('the restored pod', 60_000, async () => (await runningContainerIds(copy)).length > 0)
     t.same(await load.lost(copyUser.client), [])
     await copy.purge()
     t.match(

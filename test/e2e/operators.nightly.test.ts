@@ -8,17 +8,17 @@ import * as k8s from '@kubernetes/client-node'
 import t from 'tap'
 import { customResourceDefinitions } from '../../lib/api/apiextensions/custom-resource-definition.ts'
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
-import { definitionOf } from '../../apiserver/custom-resources/definitions.fixture.ts'
+import { testDefinition } from '../../apiserver/custom-resources/definitions.fixture.ts'
 import { certificates, largeDefinition } from '../../apiserver/custom-resources/operators.fixture.ts'
 import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
-import { end, start, untilListening } from '../../harness/real/children.ts'
+import { end, startChild, untilListening } from '../../harness/real/children.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
-import { User } from './user.ts'
+import { E2eUser } from './user.ts'
 
 t.setTimeout(2 * testTimeoutMs)
 const slow = { timeout: testTimeoutMs }
 const cluster = new E2eCluster('operators', 11_200)
-const user = new User(cluster)
+const user = new E2eUser(cluster)
 t.teardown(async () => {
   user.close()
   await cluster.purge()
@@ -100,7 +100,7 @@ void t.test(
   { ...slow },
   async (t) => {
     const args = [`${sources}/webhook.mjs`, webhookFiles, '127.0.0.1', String(hostPort)]
-    const webhook = start({ path: process.execPath, args, name: 'webhook', directory: cluster.dir })
+    const webhook = startChild({ path: process.execPath, args, name: 'webhook', directory: cluster.dir })
     t.teardown(() => end(webhook))
     await untilListening(webhook, hostPort)
     const create = (name: string): Promise<string> =>
@@ -153,7 +153,7 @@ void t.test('a namespace can be deleted in a cluster with 500 CRDs', { ...slow }
   const definitions = user.client.resource(anyKind(customResourceDefinitions))
   for (let n = 0; n < 500; n += 1)
     await definitions.create(
-      definitionOf({ names: { plural: `w${n}s`, singular: `w${n}`, kind: `W${n}`, shortNames: [] } }),
+      testDefinition({ names: { plural: `w${n}s`, singular: `w${n}`, kind: `W${n}`, shortNames: [] } }),
     )
   await kubectl('create namespace short')
   const startMs = performance.now()

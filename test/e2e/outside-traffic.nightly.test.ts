@@ -4,11 +4,11 @@ import t from 'tap'
 import { fetchText } from '../../lib/platform/connections/http-text.ts'
 import { skipFile } from '../../lib/platform/testing/skip.ts'
 import { testTimeoutMs } from './cluster.ts'
-import { Lan, type Machine } from './machines.ts'
+import { E2eLan, type E2eMachine } from './machines.ts'
 
 if (process.getuid?.() !== 0) skipFile(t, 'needs root')
 
-const lan = new Lan()
+const lan = new E2eLan()
 const limits = { timeout: 2 * testTimeoutMs }
 t.setTimeout(2 * limits.timeout)
 t.teardown(() => lan.close())
@@ -36,14 +36,14 @@ nodes:
 `,
 )
 
-async function kubectl(machine: Machine, line: string): Promise<string> {
+async function kubectl(machine: E2eMachine, line: string): Promise<string> {
   const { code, stdout, stderr } = await machine.run('kubectl', line.split(' '))
   if (code !== 0) throw new Error(`kubectl ${line}: ${stderr}`)
   return stdout
 }
 
 /** On a new connection, from the test's own address. */
-async function get({ platform, address }: Machine, port = 80): Promise<string> {
+async function get({ platform, address }: E2eMachine, port = 80): Promise<string> {
   const client = platform.network.httpClient({ connectTimeoutMs: 30_000 })
   const request = { url: `http://${address}:${port}/`, timeoutMs: 30_000 }
   return (await fetchText(platform, client, request).finally(() => client.close())).text

@@ -2,7 +2,7 @@
  * Asserts order and progress, not speed, so it also holds on a busy machine. The nightly test checks times.
  */
 import t from 'tap'
-import { Workload } from '../bench/cluster/workload.ts'
+import { BenchWorkload } from '../bench/cluster/workload.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { Flood, reportsOverload } from './flood.ts'
 
@@ -15,7 +15,7 @@ t.test(
     const cluster = new E2eCluster('overload', 22_400)
     t.teardown(() => cluster.purge())
     await cluster.create('--members=1', '--apiservers=1', '--nodes=0', '--runtime=fake')
-    const workload = new Workload(cluster)
+    const workload = new BenchWorkload(cluster)
     const flood = new Flood(cluster)
     t.teardown(() => flood.stop())
 

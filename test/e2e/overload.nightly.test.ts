@@ -1,7 +1,7 @@
 /** Needs two otherwise idle cores. */
 import t, { type Test } from 'tap'
 import { sleep } from '../../lib/platform/clock.ts'
-import { Workload } from '../bench/cluster/workload.ts'
+import { BenchWorkload } from '../bench/cluster/workload.ts'
 import { memoryOf } from '../bench/memory.ts'
 import { E2eCluster } from './cluster.ts'
 import { Flood, reportsOverload } from './flood.ts'
@@ -15,7 +15,7 @@ const cluster = new E2eCluster('overload-large', 22_600, 330_000)
 const { clock } = cluster.platform
 t.teardown(() => cluster.purge())
 await cluster.create('--nodes=0', '--runtime=fake', `--fake-nodes=${nodes}`, '--timeout=110')
-const workload = new Workload(cluster)
+const workload = new BenchWorkload(cluster)
 const readySinceMs = clock.wallMs()
 
 /**

@@ -6,7 +6,7 @@ import { execFile, execFileSync } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
-import { StoreCluster } from '../../harness/real/store-cluster.ts'
+import { RealStoreCluster } from '../../harness/real/store-cluster.ts'
 import { untilCapable } from '../processes/store-tools.ts'
 import { skip } from '../../lib/platform/testing/skip.ts'
 
@@ -80,7 +80,7 @@ function hasClient(): boolean {
 if (hasClient()) {
   void t.test("Python's etcd3 client works", async (t) => {
     const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
-    const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-python`, basePort: port })
+    const store = new RealStoreCluster({ dir: `${tmpdir()}/skedia-e2e-python`, basePort: port })
     store.clear()
     t.teardown(() => store.close())
     await store.serve(0)

@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { end, start, until } from '../../harness/real/children.ts'
+import { end, startChild, pollUntil } from '../../harness/real/children.ts'
 import { defined } from '../../lib/platform/assert.ts'
 
 const names = ['m1', 'm2', 'm3']
@@ -11,7 +11,7 @@ void t.test(
   async (t) => {
     const directory = mkdtempSync(`${tmpdir()}/skedia-raft-example-`)
     const run = (name: string) =>
-      start({
+      startChild({
         path: process.execPath,
         args: ['dist/raft/example.js', name, directory, '23950'],
         name,
@@ -27,7 +27,7 @@ void t.test(
     const countOf = (name: string): number => lastNumber(name, /counts (\d+)/g)
     const termOf = (name: string): number => lastNumber(name, /leads term (\d+)/g)
     const untilCounted = (some: readonly string[], count: number): Promise<void> =>
-      until(
+      pollUntil(
         `${some.join(' and ')} count ${count}`,
         async () => some.every((name) => countOf(name) >= count),
         { timeoutMs: 60_000 },

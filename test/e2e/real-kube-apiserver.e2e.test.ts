@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import t from 'tap'
 import { sleep } from '../../lib/platform/clock.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
-import { StoreCluster } from '../../harness/real/store-cluster.ts'
+import { RealStoreCluster } from '../../harness/real/store-cluster.ts'
 import { findKubeApiserver, KubeApiserver } from './kube-apiserver.ts'
 import { hasKubectl } from './user.ts'
 import { skip } from '../../lib/platform/testing/skip.ts'
@@ -14,7 +14,7 @@ import { skip } from '../../lib/platform/testing/skip.ts'
 t.setTimeout(600_000)
 
 const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
-const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-kube-store`, basePort: 27_900 })
+const store = new RealStoreCluster({ dir: `${tmpdir()}/skedia-e2e-kube-store`, basePort: 27_900 })
 const manyCount = 1_200
 const pageSize = 500
 

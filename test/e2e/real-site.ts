@@ -2,8 +2,8 @@
 import type { Fix } from '../../lib/component/cli-error.ts'
 import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
 import { actions } from '../../lib/faults/actions.ts'
-import { type CommandReply, type Site, tendOnce } from '../../harness/workloads/life/advice.ts'
-import { type CommandResult, type E2eCluster, parsed } from './cluster.ts'
+import { type CommandReply, type AdviceSite, tendOnce } from '../../harness/workloads/life/advice.ts'
+import { type CliResult, type E2eCluster, parseJsonOutput } from './cluster.ts'
 
 const extraFlags: Readonly<Record<string, readonly string[]>> = {
   up: ['--json', '--detach'],
@@ -18,19 +18,19 @@ export function machineFlagsOf(command: string): readonly string[] {
 }
 
 /** @throws if the command reports a bug */
-export function outcomeOf(command: string, { code, stdout, stderr }: CommandResult): CommandReply {
+export function commandOutcomeOf(command: string, { code, stdout, stderr }: CliResult): CommandReply {
   if ((stdout + stderr).includes('E_BUG')) throw new Error(`skedia ${command}: ${stdout}${stderr}`)
   const error = stdout.split('\n').find((line) => line.startsWith('{"v":1,"type":"error"'))
-  if (error) return { isOk: false, advice: [parsed<{ fix: readonly Fix[] }>(error).fix] }
+  if (error) return { isOk: false, advice: [parseJsonOutput<{ fix: readonly Fix[] }>(error).fix] }
   if (code === 0 && actions.some((one) => one === command))
-    return { isOk: true, advice: [], acted: parsed<{ name: string }>(stdout) }
+    return { isOk: true, advice: [], acted: parseJsonOutput<{ name: string }>(stdout) }
   if (command !== 'status')
     return { isOk: code === 0, advice: [], printed: command === 'token' ? stdout.trim() : undefined }
-  const status = parsed<ClusterStatus>(stdout)
+  const status = parseJsonOutput<ClusterStatus>(stdout)
   return { isOk: code === 0, advice: status.problems.map(({ fixes }) => fixes), status }
 }
 
-export class RealSite implements Site {
+export class RealSite implements AdviceSite {
   /** The commands that were run, other than `status`. */
   readonly history: string[] = []
   readonly #clusters: () => ReadonlyMap<string, E2eCluster>
@@ -52,7 +52,7 @@ export class RealSite implements Site {
     const timeout = command === 'up' ? ['--timeout=10'] : []
     const result = await cluster.skedia(command, ...args, ...timeout, ...machineFlagsOf(command))
     if (command !== 'status') this.history.push(`${machine}: ${command} ${args[0] ?? ''} → ${result.code}`)
-    const { status, ...outcome } = outcomeOf(command, result)
+    const { status, ...outcome } = commandOutcomeOf(command, result)
     // Ignore shortages of disk space and CPU, which the machine that runs the test may really have.
     const problems = status?.problems.filter(({ code }) => code !== 'disk-low' && code !== 'cpu-shortage')
     return problems ? { ...outcome, advice: problems.map(({ fixes }) => fixes) } : outcome

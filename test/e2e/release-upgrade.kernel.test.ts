@@ -6,8 +6,8 @@ import { pods } from '../../lib/api/core/pod.ts'
 import { nightly, skip } from '../../lib/platform/testing/skip.ts'
 import { testTimeoutMs } from './cluster.ts'
 import { buildRelease, release040, release080 } from './earlier-release.ts'
-import { Lan, serveFrom } from './machines.ts'
-import { responsesOf, runningContainers } from './user.ts'
+import { E2eLan, serveFrom } from './machines.ts'
+import { responsesOf, runningContainerIds } from './user.ts'
 import { WriteLoad } from './write-load.ts'
 
 const timeout = 2 * testTimeoutMs
@@ -23,7 +23,7 @@ void t.test('so does one of 0.4.0, whose leaders could not fence', { timeout, ..
 async function upgradeFrom(t: Test, commit: string): Promise<void> {
   const old = buildRelease(commit, t.testdir())
   if (old === undefined) return skip(t, 'needs the git history')
-  const lan = new Lan()
+  const lan = new E2eLan()
   const load = new WriteLoad()
   t.teardown(() => load.stop().then(() => lan.close()))
   const machine = await lan.addMachine()
@@ -32,7 +32,7 @@ async function upgradeFrom(t: Test, commit: string): Promise<void> {
   t.match(await machine.run(process.execPath, up), { code: 0 })
   const url = await serveFrom(machine, 'n1')
   await machine.waitFor('the Service', 60_000, () => responsesOf(machine, url, 1))
-  const containers = await runningContainers(machine)
+  const containers = await runningContainerIds(machine)
   load.start(() => machine.user.client)
   await machine.mustSkedia('upgrade')
   const { client } = machine.user
@@ -44,7 +44,7 @@ async function upgradeFrom(t: Test, commit: string): Promise<void> {
     )
   await load.stop()
   t.same(await load.lost(client), [])
-  t.same(await runningContainers(machine), containers)
+  t.same(await runningContainerIds(machine), containers)
   await machine.mustSkedia('cut', 'pod/web')
   await machine.mustSkedia('heal', 'all')
   await machine.waitFor('the Service again', 60_000, () => responsesOf(machine, url, 1))

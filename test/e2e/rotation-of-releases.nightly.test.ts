@@ -7,7 +7,7 @@ import { configMaps } from '../../lib/api/core/config-map.ts'
 import { skip } from '../../lib/platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { buildRelease, release020, release030, release040, release050 } from './earlier-release.ts'
-import { User } from './user.ts'
+import { E2eUser } from './user.ts'
 
 const basePort = 28_400
 const scratch = mkdtempSync(`${tmpdir()}/skedia-releases-`)
@@ -23,7 +23,7 @@ for (const commit of [release020, release030, release040, release050])
       const old = buildRelease(commit, `${scratch}/${commit}`)
       if (old === undefined) return skip(t, 'needs the history of the repository')
       const cluster = new E2eCluster('releases', basePort, testTimeoutMs)
-      const user = new User(cluster)
+      const user = new E2eUser(cluster)
       const key = () => readFileSync(`${cluster.dir}/pki/ca.key`, 'utf8')
       await cluster.purge()
       t.teardown(async () => {

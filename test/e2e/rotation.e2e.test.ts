@@ -9,19 +9,19 @@ import { configMaps } from '../../lib/api/core/config-map.ts'
 import { createApiClient } from '../../lib/client/index.ts'
 import { caNames } from '../../cluster/state/pki/certificate-plan.ts'
 import { renewingIdentity } from '../../cluster/state/pki/identities.ts'
-import { entriesOf } from '../../cluster/state/pki/rotation-file.ts'
+import { bundleEntriesOf } from '../../cluster/state/pki/rotation-file.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { createSelfSigned } from '../../lib/platform/node/certificates.ts'
 import { skipFile } from '../../lib/platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
-import { hasKubectl, User } from './user.ts'
+import { hasKubectl, E2eUser } from './user.ts'
 
 if (!hasKubectl()) skipFile(t, 'needs kubectl')
 
 const basePort = 25_400
 const extensionPort = basePort - 1
 const cluster = new E2eCluster('rotation', basePort, testTimeoutMs)
-const user = new User(cluster)
+const user = new E2eUser(cluster)
 const read = (name: string): string => readFileSync(`${cluster.dir}/pki/${name}`, 'utf8')
 const manifests = `
 apiVersion: v1
@@ -57,7 +57,7 @@ void t.test(
     t.teardown(() => api.close())
     const isTrusted = async (certificate: X509Certificate | undefined): Promise<boolean> => {
       const { data } = await api.resource(configMaps, 'kube-system').get('extension-apiserver-authentication')
-      const cas = entriesOf(data?.['requestheader-client-ca-file'] ?? '')
+      const cas = bundleEntriesOf(data?.['requestheader-client-ca-file'] ?? '')
       return cas.some((ca) => certificate?.verify(new X509Certificate(ca).publicKey))
     }
     const extension = await startExtensionServer(isTrusted)

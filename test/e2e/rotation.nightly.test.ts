@@ -8,11 +8,11 @@ import { portOf, readClusterFile } from '../../cluster/definition/cluster-file.t
 import { renewingIdentity } from '../../cluster/state/pki/identities.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { readText } from '../../lib/platform/connections/http-text.ts'
-import { Lan } from './machines.ts'
+import { E2eLan } from './machines.ts'
 import { WriteLoad } from './write-load.ts'
 
 const timeout = 1_500_000
-const lan = new Lan()
+const lan = new E2eLan()
 const load = new WriteLoad()
 const account = '/var/run/secrets/kubernetes.io/serviceaccount'
 /** The sample image has no TLS client, so the pod borrows the host's. */

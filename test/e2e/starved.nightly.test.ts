@@ -9,7 +9,7 @@ import { availableParallelism } from 'node:os'
 import t from 'tap'
 import { sleep } from '../../lib/platform/clock.ts'
 import { skip } from '../../lib/platform/testing/skip.ts'
-import { E2eCluster, parsed, testTimeoutMs } from './cluster.ts'
+import { E2eCluster, parseJsonOutput, testTimeoutMs } from './cluster.ts'
 import { describeWrites, endure, enduranceMs } from './endurance.ts'
 
 const busyLoops = 120
@@ -64,8 +64,8 @@ void t.test('with 120 busy loops on its CPU, writes succeed and leaders stay', {
   await cluster.create('--runtime', 'fake')
   const read = (name: string) => readFileSync(`${cluster.dir}/run/${name}.json`, 'utf8')
   const processes = [
-    parsed<{ pid: number }>(read('supervisor')),
-    ...parsed<{ pid: number }[]>(read('processes')),
+    parseJsonOutput<{ pid: number }>(read('supervisor')),
+    ...parseJsonOutput<{ pid: number }[]>(read('processes')),
   ]
   const pids = processes.map(({ pid }) => pid)
   await cluster.waitFor('the cluster to be idle', 120_000, () => isIdle(cluster, pids))

@@ -6,7 +6,7 @@ import { sleep } from '../../lib/platform/clock.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import * as auth from '../../store/etcd-protocol/auth.ts'
 import * as kv from '../../store/etcd-protocol/kv.ts'
-import { StoreCluster } from '../../harness/real/store-cluster.ts'
+import { RealStoreCluster } from '../../harness/real/store-cluster.ts'
 import { etcdctl, hasEtcd, untilCapable } from '../processes/store-tools.ts'
 import { skip } from '../../lib/platform/testing/skip.ts'
 
@@ -24,7 +24,7 @@ function channelTo(port: number) {
 }
 
 void t.test('a JWT is accepted until it expires, then rejected as in etcd', async (t) => {
-  const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-jwt`, basePort: 28_221 })
+  const store = new RealStoreCluster({ dir: `${tmpdir()}/skedia-e2e-jwt`, basePort: 28_221 })
   store.clear()
   t.teardown(() => store.close())
   const { privateKey, publicKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
@@ -46,7 +46,7 @@ void t.test('a JWT is accepted until it expires, then rejected as in etcd', asyn
   const request = auth.AuthenticateRequest.encode({ name: 'root', password: 'r' })
   const { token } = auth.AuthenticateResponse.decode(await call('Auth/Authenticate', request))
   t.equal(token.split('.').length, 3)
-  const range = kv.RangeRequest.encode({ key: bytes('a') })
+  const range = kv.EtcdRangeRequest.encode({ key: bytes('a') })
   t.ok(await call('KV/Range', range, token))
   await t.rejects(call('KV/Range', range), { code: 3, message: 'etcdserver: user name is empty' })
   await sleep(platform.clock, 7_000)
@@ -57,7 +57,7 @@ if (!hasEtcd()) {
   skip(t, 'needs etcdctl (Debian package etcd-client)')
 } else {
   void t.test('etcdctl manages users and roles, and permissions apply while auth is enabled', async (t) => {
-    const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-auth`, basePort: 28_231 })
+    const store = new RealStoreCluster({ dir: `${tmpdir()}/skedia-e2e-auth`, basePort: 28_231 })
     store.clear()
     t.teardown(() => store.close())
     const endpoint = await store.serve(0)

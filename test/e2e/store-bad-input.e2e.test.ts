@@ -13,15 +13,15 @@ import t from 'tap'
 import type { Address } from '../../lib/platform/network.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { createEtcdClient, type StoreClient } from '../../store/client/index.ts'
-import { until } from '../../harness/real/children.ts'
-import { StoreCluster } from '../../harness/real/store-cluster.ts'
+import { pollUntil } from '../../harness/real/children.ts'
+import { RealStoreCluster } from '../../harness/real/store-cluster.ts'
 import { skip } from '../../lib/platform/testing/skip.ts'
 
 t.setTimeout(300_000)
 
 const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
 const dir = `${tmpdir()}/skedia-e2e-doors`
-const store = new StoreCluster({ dir, basePort: 27_700 })
+const store = new RealStoreCluster({ dir, basePort: 27_700 })
 const bytes = (text: string) => new TextEncoder().encode(text)
 const putOf = (key: string, value: Uint8Array) => ({
   compare: [],
@@ -202,7 +202,7 @@ void t.test('clients that never read use bounded memory and do not affect others
     `RSS: ${before.toFixed(0)} MB before, ${most.toFixed(0)} MB peak, with 1,200 MB of lists and 600 MB of events pending`,
   )
   t.ok(most - before < 900, `${(most - before).toFixed(0)} MB more`)
-  await until('their connections to be ended', () =>
+  await pollUntil('their connections to be ended', () =>
     silent.every(({ closed, destroyed }) => closed || destroyed),
   )
   t.ok(await serves())
@@ -239,7 +239,7 @@ void t.test(
       skip(t, 'needs root to mount a tmpfs')
       return
     }
-    const small = new StoreCluster({ dir: `${mountPoint}/store`, basePort: 27_720 })
+    const small = new RealStoreCluster({ dir: `${mountPoint}/store`, basePort: 27_720 })
     const user = createEtcdClient(platform, { endpoints: [small.clientAddress(0)] })
     t.teardown(async () => {
       await user.close()
@@ -257,7 +257,7 @@ void t.test(
     writeFileSync(`${mountPoint}/ballast`, Buffer.alloc(free - 20 * 1024 * 1024, 1))
     const value = randomBytes(100_000)
     let refusal: unknown
-    await until('writes to be refused', async () => {
+    await pollUntil('writes to be refused', async () => {
       await user.txn(putOf('more', value)).catch((error: unknown) => {
         refusal = error
       })
@@ -267,7 +267,7 @@ void t.test(
     const { kvs } = await user.range({ key: bytes('kept') })
     t.equal(Buffer.from(kvs[0]?.value ?? []).toString(), 'safe')
     rmSync(`${mountPoint}/ballast`)
-    await until('writes to be accepted again', () => serves(user).catch(() => false))
+    await pollUntil('writes to be accepted again', () => serves(user).catch(() => false))
     t.notMatch(small.log(0), /fatal/i)
   },
 )

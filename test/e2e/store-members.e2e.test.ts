@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os'
 import t from 'tap'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { createStoreClient } from '../../store/client/index.ts'
-import { until } from '../../harness/real/children.ts'
-import { StoreCluster } from '../../harness/real/store-cluster.ts'
+import { pollUntil } from '../../harness/real/children.ts'
+import { RealStoreCluster } from '../../harness/real/store-cluster.ts'
 
 t.setTimeout(240_000)
 
@@ -24,7 +24,7 @@ function skedia(...args: readonly string[]): Promise<{ readonly code: number; re
 }
 
 void t.test('three members are replaced one by one without disrupting a writer', async (t) => {
-  const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-members`, basePort: 27_700 })
+  const store = new RealStoreCluster({ dir: `${tmpdir()}/skedia-e2e-members`, basePort: 27_700 })
   t.teardown(() => store.close())
   await store.start(3)
   const client = createStoreClient(platform, {
@@ -42,12 +42,12 @@ void t.test('three members are replaced one by one without disrupting a writer',
   for (const old of [0, 1, 2]) {
     const next = old + 3
     let id = ''
-    await until(`the id of s${old + 1}`, async () => {
+    await pollUntil(`the id of s${old + 1}`, async () => {
       id = (await client.status())[old]?.status?.id ?? ''
       return id !== ''
     })
     const flags = [`--peer-urls=${store.peerUrl(next)}`, `--endpoints=${store.clientUrl(old)}`]
-    await until('the replacement is accepted', async () => {
+    await pollUntil('the replacement is accepted', async () => {
       await put()
       return (await skedia('member', 'replace', id, `s${next + 1}`, ...flags)).code === 0
     })
@@ -66,7 +66,7 @@ void t.test('three members are replaced one by one without disrupting a writer',
   await store.stop(5, 'SIGTERM')
   store.spawn(5, { members: [5], state: 'existing', flags: ['--force-new-cluster'] })
   await store.untilListening(5)
-  await until('the last member accepts writes', () =>
+  await pollUntil('the last member accepts writes', () =>
     put().then(
       () => true,
       () => false,

@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
-import { StoreCluster } from '../../harness/real/store-cluster.ts'
+import { RealStoreCluster } from '../../harness/real/store-cluster.ts'
 import { etcdctl, etcdutl, hasEtcd, keysAt, skedia, untilCapable } from '../processes/store-tools.ts'
 import { skip } from '../../lib/platform/testing/skip.ts'
 
@@ -12,7 +12,7 @@ const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
 const root = ['--user', 'root:rootpw', '--dial-timeout=30s']
 
 /** Writes keys with history, a lease and users, and compacts. */
-async function fill(store: StoreCluster): Promise<void> {
+async function fill(store: RealStoreCluster): Promise<void> {
   const endpoint = store.clientUrl(0)
   await untilCapable(platform, store.clientAddress(0))
   const ctl = async (...args: string[]) => {
@@ -38,7 +38,7 @@ if (!hasEtcd()) {
   skip(t, 'needs etcd (Debian packages etcd-server and etcd-client)')
 } else {
   void t.test("three members restored from etcd's snapshot serve the same keys and users", async (t) => {
-    const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-from-etcd`, basePort: 28_201 })
+    const store = new RealStoreCluster({ dir: `${tmpdir()}/skedia-e2e-from-etcd`, basePort: 28_201 })
     store.clear()
     t.teardown(() => store.close())
     const etcd = await store.serve(0, { program: 'etcd' })
@@ -79,7 +79,7 @@ if (!hasEtcd()) {
   })
 
   void t.test("an etcd restored from Skedia's snapshot serves the same keys and users", async (t) => {
-    const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-to-etcd`, basePort: 28_211 })
+    const store = new RealStoreCluster({ dir: `${tmpdir()}/skedia-e2e-to-etcd`, basePort: 28_211 })
     store.clear()
     t.teardown(() => store.close())
     const source = await store.serve(0)

@@ -5,7 +5,7 @@ import { sleep } from '../../lib/platform/clock.ts'
 import type { TlsIdentity } from '../../lib/platform/network.ts'
 import { createCa, issueCertificate } from '../../lib/platform/node/certificates.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
-import { StoreCluster } from '../../harness/real/store-cluster.ts'
+import { RealStoreCluster } from '../../harness/real/store-cluster.ts'
 import { etcdctl, hasEtcd, skedia } from '../processes/store-tools.ts'
 import { skip } from '../../lib/platform/testing/skip.ts'
 
@@ -71,7 +71,7 @@ void t.test('three members switch to certificates of a new CA without a restart'
   const dir = `${tmpdir()}/skedia-e2e-tls`
   const pki = `${dir}/pki`
   const files = { ca: `${pki}/ca.crt`, certificate: `${pki}/member.crt`, key: `${pki}/member.key` }
-  const store = new StoreCluster({ dir, basePort, tls: { ...files, isForPeers: true } })
+  const store = new RealStoreCluster({ dir, basePort, tls: { ...files, isForPeers: true } })
   store.clear()
   t.teardown(() => store.close())
   mkdirSync(pki)
@@ -103,7 +103,7 @@ void t.test('three members switch to certificates of a new CA without a restart'
 })
 
 void t.test('a member with --auto-tls generates a certificate and reuses it', async (t) => {
-  const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-auto-tls`, basePort: basePort })
+  const store = new RealStoreCluster({ dir: `${tmpdir()}/skedia-e2e-auto-tls`, basePort: basePort })
   store.clear()
   t.teardown(() => store.close())
   const start = () =>
@@ -127,7 +127,7 @@ void t.test('a member with --auto-tls generates a certificate and reuses it', as
 })
 
 void t.test('invalid flags are named, with exit code 64', async (t) => {
-  const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-store-flags`, basePort: basePort })
+  const store = new RealStoreCluster({ dir: `${tmpdir()}/skedia-e2e-store-flags`, basePort: basePort })
   store.clear()
   t.teardown(() => store.close())
   const dataDir = `--data-dir=${store.dir}/m1`

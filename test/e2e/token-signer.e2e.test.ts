@@ -5,8 +5,8 @@ import { TestSigner } from '../../apiserver/authn/external-signer.fixture.ts'
 import { valueAt } from '../../lib/api/meta/json.ts'
 import { parseJwt } from '../../lib/platform/cryptography/jwt.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
-import { until } from '../../harness/real/children.ts'
-import { StoreCluster } from '../../harness/real/store-cluster.ts'
+import { pollUntil } from '../../harness/real/children.ts'
+import { RealStoreCluster } from '../../harness/real/store-cluster.ts'
 import { skedia } from '../processes/store-tools.ts'
 import { KubeApiserver } from './kube-apiserver.ts'
 
@@ -15,7 +15,7 @@ t.setTimeout(180_000)
 const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
 
 t.test('tokens follow the keys and the longest lifetime of the signer', { timeout: 180_000 }, async (t) => {
-  const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-signer`, basePort: 28_251 })
+  const store = new RealStoreCluster({ dir: `${tmpdir()}/skedia-e2e-signer`, basePort: 28_251 })
   const signerSocket = `${store.dir}/signer.sock`
   const server = new KubeApiserver(platform, {
     binary: process.execPath,
@@ -62,7 +62,7 @@ t.test('tokens follow the keys and the longest lifetime of the signer', { timeou
   signer.keys.pop()
   // The second fetch shows that the first one has been processed.
   const wanted = signer.fetchCount + 2
-  await until('the keys are fetched without any request', async () => signer.fetchCount >= wanted)
+  await pollUntil('the keys are fetched without any request', async () => signer.fetchCount >= wanted)
   t.notOk(await isValid(unused))
   t.notMatch(await listed(), /first/)
 })

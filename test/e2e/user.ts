@@ -6,7 +6,7 @@ import { pods } from '../../lib/api/core/pod.ts'
 import { isPodReady } from '../../lib/api/core/pod-conditions.ts'
 import { services } from '../../lib/api/core/service.ts'
 import type { Deployment, Pod } from '../../lib/api/types.ts'
-import { type ApiClient, createApiClient } from '../../lib/client/index.ts'
+import { type ComponentClient, createApiClient } from '../../lib/client/index.ts'
 import type { E2eCluster } from './cluster.ts'
 
 const rolloutTimeoutMs = 60_000
@@ -17,17 +17,17 @@ export function hasKubectl(): boolean {
   return (process.env['PATH'] ?? '').split(':').some((directory) => existsSync(`${directory}/kubectl`))
 }
 
-export class User {
+export class E2eUser {
   readonly #cluster: E2eCluster
   readonly #kubectl = hasKubectl()
-  #client: ApiClient | undefined
+  #client: ComponentClient | undefined
 
   constructor(cluster: E2eCluster) {
     this.#cluster = cluster
   }
 
   /** Used for reads, and for writes if kubectl is missing. */
-  get client(): ApiClient {
+  get client(): ComponentClient {
     if (this.#client === undefined) {
       const read = (name: string) => readFileSync(`${this.#cluster.dir}/pki/${name}`, 'utf8')
       this.#client = createApiClient(this.#cluster.platform, {
@@ -174,7 +174,7 @@ export async function requestFromNode(cluster: E2eCluster, url: string): Promise
 }
 
 /** The ids of this cluster's running containers, according to `runc list`. */
-export async function runningContainers(cluster: E2eCluster): Promise<readonly string[]> {
+export async function runningContainerIds(cluster: E2eCluster): Promise<readonly string[]> {
   const { stdout } = await cluster.run('runc', ['list', '--format', 'json'])
   const all: unknown = JSON.parse(stdout || '[]')
   if (!Array.isArray(all)) return [] // runc prints null for none

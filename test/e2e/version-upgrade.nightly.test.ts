@@ -9,12 +9,12 @@ import { gitVersionOf, latestVersion } from '../../lib/api/features.ts'
 import { skip } from '../../lib/platform/testing/skip.ts'
 import { testTimeoutMs } from './cluster.ts'
 import { buildRelease, release030 } from './earlier-release.ts'
-import { Lan, type Machine, serveFrom } from './machines.ts'
+import { E2eLan, type E2eMachine, serveFrom } from './machines.ts'
 import { RealSite } from './real-site.ts'
-import { responsesOf, runningContainers } from './user.ts'
+import { responsesOf, runningContainerIds } from './user.ts'
 import { WriteLoad } from './write-load.ts'
 
-const lan = new Lan()
+const lan = new E2eLan()
 const load = new WriteLoad()
 const scratch = mkdtempSync(`${tmpdir()}/skedia-version-`)
 
@@ -32,7 +32,7 @@ void t.test(
     if (process.getuid?.() !== 0) return skip(t, 'needs root')
     const old = buildRelease(release030, `${scratch}/old`)
     if (old === undefined) return skip(t, 'needs the git history')
-    const runOld = async (machine: Machine, ...args: readonly string[]) => {
+    const runOld = async (machine: E2eMachine, ...args: readonly string[]) => {
       const { code, stdout, stderr } = await machine.run(process.execPath, [
         old,
         ...args,
@@ -50,7 +50,7 @@ void t.test(
     await runOld(worker, ...(await runOld(first, 'token')).trim().split(' ').slice(1), '--detach')
     const url = await serveFrom(first, 'n2')
     await first.waitFor('the Service', 60_000, () => responsesOf(first, url, 1))
-    const containers = await runningContainers(worker)
+    const containers = await runningContainerIds(worker)
     load.start(() => first.user.client)
 
     const site = new RealSite(() => new Map(machines.map((machine) => [machine.address, machine])))
@@ -62,7 +62,7 @@ void t.test(
           ({ status }) => status.nodeInfo?.kubeletVersion === version,
         ),
       )
-      t.same(await runningContainers(worker), containers, `no container was restarted for ${version}`)
+      t.same(await runningContainerIds(worker), containers, `no container was restarted for ${version}`)
       t.same(site.history, [], 'nothing needed a repair')
     }
     await upgradeTo(gitVersionOf('1.33'))

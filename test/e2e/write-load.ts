@@ -1,6 +1,6 @@
 /** Creates ConfigMaps continuously, and records which writes were acknowledged and when. */
 import { configMaps } from '../../lib/api/core/config-map.ts'
-import type { ApiClient } from '../../lib/client/index.ts'
+import type { ComponentClient } from '../../lib/client/index.ts'
 
 const intervalMs = 100
 const inFlightMax = 50
@@ -12,7 +12,7 @@ export class WriteLoad {
   #count = 0
 
   /** A write does not wait for the previous one, so one stalled request hides no recovery. */
-  start(client: () => ApiClient): void {
+  start(client: () => ComponentClient): void {
     this.#timer = setInterval(() => {
       if (this.#inFlight.size >= inFlightMax) return
       const name = `load-${this.#count++}`
@@ -41,7 +41,7 @@ export class WriteLoad {
   }
 
   /** The acknowledged writes that the cluster does not have. @throws if nothing was acknowledged */
-  async lost(client: ApiClient): Promise<readonly string[]> {
+  async lost(client: ComponentClient): Promise<readonly string[]> {
     const names = this.acknowledged.map(({ name }) => name)
     if (names.length === 0) throw new Error('no write was acknowledged')
     const { items } = await client.resource(configMaps, 'default').list()

@@ -1,7 +1,7 @@
 /** Lives with the events that depend most on the real kernel, and commands in the wrong order. */
 import t from 'tap'
 import { nightly } from '../../lib/platform/testing/skip.ts'
-import { podTarget } from '../../harness/workloads/life/pod-claims.ts'
+import { survivorTarget } from '../../harness/workloads/life/pod-claims.ts'
 import { liveThrough } from './live.ts'
 
 const timing = { target: 'machine', atMs: 1200, durationMs: 100 }
@@ -17,7 +17,7 @@ void t.test('a cluster is as good as before', { timeout }, async (t) => {
     { ...overlapping, action: 'kill', target: 'scheduler' },
     { ...overlapping, action: 'resume', target: 'c1' },
     { ...overlapping, action: 'start', target: 'leader' },
-    { ...overlapping, action: 'pause', target: podTarget },
+    { ...overlapping, action: 'pause', target: survivorTarget },
     { ...timing, kind: 'kill', target: 'n1', atMs: 0, when: 'previous-fault' },
     { ...timing, kind: 'power-cut' },
   ])

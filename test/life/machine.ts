@@ -1,5 +1,5 @@
 /** A machine with real processes, containers and system calls. */
-import { type ApiClient, createApiClient } from '../../lib/client/index.ts'
+import { type ComponentClient, createApiClient } from '../../lib/client/index.ts'
 import {
   type ClusterFile,
   portOf,
@@ -15,17 +15,17 @@ import { withTunnel } from '../../lib/platform/node/network/tunnel.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { ProcessError } from '../../lib/platform/processes.ts'
-import { machineFlagsOf, outcomeOf } from '../e2e/real-site.ts'
+import { machineFlagsOf, commandOutcomeOf } from '../e2e/real-site.ts'
 import type { CommandReply } from '../../harness/workloads/life/advice.ts'
 import {
   type ContainerShell,
   type DiskTrouble,
   diskDirectory,
-  type Machine,
+  type LifeMachine,
   type ProcessEntry,
   userDirectory,
 } from '../../harness/workloads/life/machine.ts'
-import { Namespaces } from './namespaces.ts'
+import { LifeNamespaces } from './namespaces.ts'
 
 const filler = `${diskDirectory}/filler`
 const fillScripts = {
@@ -33,9 +33,9 @@ const fillScripts = {
   'no-inodes': `while true > ${filler}/$((n += 1)); do :; done`,
 } as const
 
-export class RealLifeMachine implements Machine {
+export class RealLifeMachine implements LifeMachine {
   readonly #host = createNodePlatform({ component: 'life', logLevel: 'silent' })
-  readonly #namespaces = new Namespaces(this.#host)
+  readonly #namespaces = new LifeNamespaces(this.#host)
   readonly #tunnel = { socketPath: this.#namespaces.tunnelSocket, cidrs: ['0.0.0.0/0'] }
   readonly platform: Platform = { ...this.#host, network: withTunnel(this.#host.network, this.#tunnel) }
   readonly address = '127.0.0.1'
@@ -47,7 +47,7 @@ export class RealLifeMachine implements Machine {
    */
   readonly flags: readonly string[] = ['--config', `${userDirectory}/cluster.yaml`]
   dir = `${diskDirectory}/cluster`
-  #client: { readonly api: ApiClient; readonly credentials: string } | undefined
+  #client: { readonly api: ComponentClient; readonly credentials: string } | undefined
   #copies = 0
 
   get root(): string {
@@ -76,7 +76,7 @@ export class RealLifeMachine implements Machine {
     const [command = ''] = args
     try {
       const { code = 1, stdout, stderr } = await this.#skedia([...args, ...machineFlagsOf(command)])
-      return outcomeOf(command, { code, stdout, stderr })
+      return commandOutcomeOf(command, { code, stdout, stderr })
     } catch (error) {
       // A reboot has ended the command.
       if (error instanceof ProcessError && error.result?.signal && error.code === 'EXIT')
@@ -87,7 +87,7 @@ export class RealLifeMachine implements Machine {
 
   api(
     identity: TlsIdentity = clusterIdentity(this.platform.files, this.root + this.dir, 'admin'),
-  ): ApiClient {
+  ): ComponentClient {
     const { platform } = this
     // The observer's clock does not step, so it cannot judge the dates of a certificate.
     const tls = { ...identity, isUnverified: true }
@@ -237,7 +237,7 @@ export class RealLifeMachine implements Machine {
     if (id) await this.platform.processes.run({ command: 'sh', args: ['-ec', script, id], timeoutMs: 60_000 })
   }
 
-  #skedia(args: readonly string[]): ReturnType<Namespaces['run']> {
+  #skedia(args: readonly string[]): ReturnType<LifeNamespaces['run']> {
     const command = [process.execPath, `${process.cwd()}/bin/skedia.js`, ...args, '--dir', this.dir]
     return this.#namespaces.run(command, { allowFailure: true })
   }

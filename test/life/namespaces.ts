@@ -37,7 +37,7 @@ const powerCutScript = `
 const flushesJournal = '1'
 const flushesNothing = '2'
 
-export class Namespaces {
+export class LifeNamespaces {
   readonly #platform: Platform
   readonly #scratch = mkdtempSync('/var/tmp/skedia-life-')
   #running: { readonly child: ChildProcess; readonly init: number } | undefined

@@ -1,8 +1,8 @@
 /** Bugs in the controllers' framework: a missing barrier, a missing precondition or a lost wake-up. */
-import type { Patch } from '../../harness/sim/search/patch.ts'
+import type { SourcePatch } from '../../harness/sim/search/patch.ts'
 
 /** These controllers pass the barrier although their caches of these resources have not caught up. */
-function withoutBarrier(name: string, workload: string, controllers: RegExp, resources: RegExp): Patch {
+function withoutBarrier(name: string, workload: string, controllers: RegExp, resources: RegExp): SourcePatch {
   const informer =
     "{ current: async () => {}, record: () => () => {}, state: () => cache.informer.state(), stale: { resourceVersion: () => 'Infinity' } }"
   const lagging = `(cache.lagging ??= { ...cache, informer: ${informer} })`
@@ -16,12 +16,12 @@ function withoutBarrier(name: string, workload: string, controllers: RegExp, res
 }
 
 /** A confirmed reconcile sees each cache as far as it has got. */
-function withoutSnapshot(name: string, workload: string): Patch {
+function withoutSnapshot(name: string, workload: string): SourcePatch {
   const find = 'if (isExact) return recordings.forEach((recording) => recording.returnTo(revision))'
   return { name, workload, file: 'controllers/framework/snapshot.ts', find, replace: 'return' }
 }
 
-export const barrierBugs: readonly Patch[] = [
+export const barrierBugs: readonly SourcePatch[] = [
   // Kubernetes issue 42639.
   withoutSnapshot('an-adoption-trusts-the-cached-owner', 'replicasets'),
   withoutSnapshot('a-claim-is-newer-than-the-cached-pods', 'devices'),
@@ -61,10 +61,10 @@ export const barrierBugs: readonly Patch[] = [
     // Both guards must go: the barrier, and the version in the deletion.
     name: 'a-job-expires-by-its-cached-ttl',
     file: 'controllers/ttl-after-finished.ts',
-    find: 'async function reconcile(context: ControllerContext, job: Job): Promise<ReconcileResult | void> {',
+    find: 'async function reconcile(context: ReconcileContext, job: Job): Promise<ReconcileResult | void> {',
     replace: `async function reconcile(context, job) {
       const kept = (context.config[job.metadata.uid] ??= {})
-      if (expiryMs(job) <= context.nowMs()) kept.job ??= { ...job, metadata: { ...job.metadata, resourceVersion: undefined } }
+      if (jobExpiryMs(job) <= context.nowMs()) kept.job ??= { ...job, metadata: { ...job.metadata, resourceVersion: undefined } }
       job = kept.job ?? job`,
     workload: 'jobs',
   },
@@ -89,7 +89,7 @@ export const barrierBugs: readonly Patch[] = [
 ]
 
 /** Bugs that let one broken or busy object delay other work, for the layer `isolation`. */
-export const isolationBugs: readonly Patch[] = [
+export const isolationBugs: readonly SourcePatch[] = [
   {
     name: 'a-change-that-a-snapshot-has-hidden-wakes-nobody',
     file: 'controllers/framework/snapshot.ts',

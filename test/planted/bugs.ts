@@ -3,7 +3,7 @@ import { barrierBugs, isolationBugs } from './barrier-bugs.ts'
 import { etcdBugs } from './etcd-bugs.ts'
 import { claimBugs, lifeBugs } from './life-bugs.ts'
 import { operationsBugs } from './operations-bugs.ts'
-import type { Bug, Patch } from '../../harness/sim/search/patch.ts'
+import type { Bug, SourcePatch } from '../../harness/sim/search/patch.ts'
 import { planeBugs } from './plane-bugs.ts'
 import { raceBugs } from './race-bugs.ts'
 import { raftBugs } from './raft-bugs.ts'
@@ -20,7 +20,7 @@ export const bugs: readonly Bug[] = [
   ...lifeBugs.map((patch) => ({ ...patch, layers: ['life'] })),
 ]
 
-function layersOf({ file }: Patch): readonly string[] {
+function layersOf({ file }: SourcePatch): readonly string[] {
   if (file.startsWith('cluster/')) return ['operations']
   if (file.startsWith('raft/wal/')) return ['wal', 'store']
   if (/^(raft\/driver|store\/(client|server))\//.test(file)) return ['store']

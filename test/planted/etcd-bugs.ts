@@ -4,9 +4,9 @@
  * has no counterpart: it is a race with a defragmentation that replaces the database file, which none does
  * here.
  */
-import type { Patch } from '../../harness/sim/search/patch.ts'
+import type { SourcePatch } from '../../harness/sim/search/patch.ts'
 
-export const etcdBugs: readonly Patch[] = [
+export const etcdBugs: readonly SourcePatch[] = [
   {
     name: 'etcd-13766-the-stored-index-is-ahead-of-the-data',
     file: 'store/machine/state-machine.ts',

@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { quoted } from '../../lib/platform/encoding/shell-words.ts'
 import { writeRun } from '../../harness/report/run-directory.ts'
-import { type Batch, type SeedResult, runBatch } from '../../harness/sim/search/batch.ts'
+import { type SearchBatch, type SeedResult, runBatch } from '../../harness/sim/search/batch.ts'
 import { type Bug, buildMutant } from '../../harness/sim/search/patch.ts'
 
 export interface Hunt {
@@ -58,7 +58,7 @@ export function requireHeld({ result, layer, seed, run }: SeedResult): void {
 
 export async function runWith(
   bug: Bug | undefined,
-  work: Batch['work'],
+  work: SearchBatch['work'],
   shrinks: boolean,
 ): Promise<SeedResult[]> {
   const { processes } = createNodePlatform({ component: 'planted', logLevel: 'error' })

@@ -1,7 +1,7 @@
 /** Bugs that show only after a restart or another event. Release 0.5.0 had the first and the last. */
-import type { Patch } from '../../harness/sim/search/patch.ts'
+import type { SourcePatch } from '../../harness/sim/search/patch.ts'
 
-export const lifeBugs: readonly Patch[] = [
+export const lifeBugs: readonly SourcePatch[] = [
   {
     name: 'the-volumes-of-an-adopted-pod-are-never-updated',
     file: 'kubelet/volumes/volume-upkeep.ts',
@@ -35,7 +35,7 @@ export const lifeBugs: readonly Patch[] = [
 ]
 
 /** False claims of `status` and the fault commands. Release 0.6.0 made all of them. */
-export const claimBugs: readonly Patch[] = [
+export const claimBugs: readonly SourcePatch[] = [
   {
     name: 'the-tolerance-ignores-cut-links',
     file: 'cluster/supervisor/cluster-status.ts',

@@ -1,7 +1,7 @@
 /** Bugs to plant in cluster operations. The first three are those of release 0.3.0. */
-import type { Patch } from '../../harness/sim/search/patch.ts'
+import type { SourcePatch } from '../../harness/sim/search/patch.ts'
 
-export const operationsBugs: readonly Patch[] = [
+export const operationsBugs: readonly SourcePatch[] = [
   {
     name: 'a-recovery-forces-the-live-directory',
     file: 'cluster/operations/rebuild/rebuild.ts',

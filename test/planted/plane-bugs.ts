@@ -1,7 +1,7 @@
 /** Bugs to plant in the apiserver, its clients and the controllers. */
-import type { Patch } from '../../harness/sim/search/patch.ts'
+import type { SourcePatch } from '../../harness/sim/search/patch.ts'
 
-export const planeBugs: readonly Patch[] = [
+export const planeBugs: readonly SourcePatch[] = [
   {
     name: 'an-update-ignores-its-resource-version',
     file: 'apiserver/registry/update.ts',
@@ -127,7 +127,7 @@ export const planeBugs: readonly Patch[] = [
   {
     name: 'a-rollout-counts-pods-that-it-has-given-up',
     file: 'controllers/deployment/rolling.ts',
-    find: 'Math.min(availableOf(set), sizeOf(set))',
+    find: 'Math.min(availableOf(set), replicaSetSize(set))',
     replace: 'availableOf(set)',
     workload: 'deployments',
   },

@@ -1,11 +1,11 @@
 /** Bugs that remove a guard which exists for a race, such as the check of a leader's term. */
-import type { Patch } from '../../harness/sim/search/patch.ts'
+import type { SourcePatch } from '../../harness/sim/search/patch.ts'
 
-export const raceBugs: readonly Patch[] = [
+export const raceBugs: readonly SourcePatch[] = [
   {
     name: 'the-term-is-checked-before-the-transaction',
     file: 'apiserver/leadership/term-guard.ts',
-    find: 'const name = objectKey(leases, term.namespace, term.leaseName)',
+    find: 'const name = storageKeyOf(leases, term.namespace, term.leaseName)',
     replace: 'await this.confirm(term); return send(request); const name = ""',
   },
   {

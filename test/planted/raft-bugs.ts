@@ -1,7 +1,7 @@
 /** Bugs to plant in consensus and in the WAL. */
-import type { Patch } from '../../harness/sim/search/patch.ts'
+import type { SourcePatch } from '../../harness/sim/search/patch.ts'
 
-export const raftBugs: readonly Patch[] = [
+export const raftBugs: readonly SourcePatch[] = [
   {
     name: 'a-vote-counts-for-every-voter',
     file: 'raft/election.ts',
@@ -228,7 +228,7 @@ export const raftBugs: readonly Patch[] = [
   {
     name: 'an-old-terms-entry-is-committed-by-counting',
     file: 'raft/replication.ts',
-    find: 'if (termOf(log, candidate) !== state.term) {',
+    find: 'if (entryTermAt(log, candidate) !== state.term) {',
     replace: 'if (false) {',
   },
   {

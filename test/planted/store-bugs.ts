@@ -1,7 +1,7 @@
 /** Bugs to plant in the store: reads, transactions, history, watches and leases. */
-import type { Patch } from '../../harness/sim/search/patch.ts'
+import type { SourcePatch } from '../../harness/sim/search/patch.ts'
 
-export const storeBugs: readonly Patch[] = [
+export const storeBugs: readonly SourcePatch[] = [
   {
     name: 'an-uncommitted-entry-counts-as-a-fork',
     file: 'raft/driver/fork-guard.ts',

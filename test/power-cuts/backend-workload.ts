@@ -10,12 +10,12 @@ import { pick, seededRandom } from '../../lib/platform/random.ts'
 import type { Backend, BackendWrite } from '../../store/backend/backend.ts'
 import { createLevelHost } from '../../store/backend/level/level-backend.ts'
 import { fromKeyText, toKeyText } from '../../store/mvcc/key.ts'
-import { lastReport, type Workload } from './workload.ts'
+import { lastReport, type PowerCutWorkload } from './workload.ts'
 
 const batchCount = 150
 const everything = { start: Uint8Array.of(1), end: Uint8Array.of(0xff) }
 
-export const backendWorkload: Workload = {
+export const backendWorkload: PowerCutWorkload = {
   run: async (directory, seed, report) => {
     const random = seededRandom(seed).fork('steps')
     let backend = await open(directory)

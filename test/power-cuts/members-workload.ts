@@ -12,7 +12,7 @@ import { seededRandom } from '../../lib/platform/random.ts'
 import { createStoreClient, type StoreClient } from '../../store/client/index.ts'
 import { type StoreMember, startStoreMember } from '../../store/index.ts'
 import { fromKeyText, toKeyText } from '../../store/mvcc/key.ts'
-import { lastReport, type Workload } from './workload.ts'
+import { lastReport, type PowerCutWorkload } from './workload.ts'
 
 const firstPort = 24_900
 const writeCount = 100
@@ -26,7 +26,7 @@ const raftTuning = {
   catchUpEntries: 3,
 }
 
-export function membersWorkload(count: number): Workload {
+export function membersWorkload(count: number): PowerCutWorkload {
   return {
     run: (directory, seed, report) =>
       new Members(directory, count).use(async (members) => {

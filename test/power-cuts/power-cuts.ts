@@ -8,7 +8,7 @@ import { isDefined } from '../../lib/platform/narrowing.ts'
 import { seededRandom } from '../../lib/platform/random.ts'
 import { PageCache } from './page-cache.ts'
 import { type FileEvent, traceFiles } from './trace.ts'
-import { type WorkloadName, workloads } from './workloads.ts'
+import { type WorkloadName, powerCutWorkloads } from './workloads.ts'
 
 export const canTrace: boolean = existsSync('/usr/bin/strace')
 
@@ -54,7 +54,7 @@ export class PowerCuts {
       const output = before.filter((event) => event.type === 'output').map((event) => event.text)
       const failure = await withScratch(async (directory) => {
         replay(before, ignoredKind).writeTo(directory, random)
-        return await workloads[this.#name].check(directory, this.#seed, output).catch(messageOf)
+        return await powerCutWorkloads[this.#name].check(directory, this.#seed, output).catch(messageOf)
       })
       if (failure !== undefined) return `after ${describe(before.slice(-3))} (${point}): ${failure}`
     }

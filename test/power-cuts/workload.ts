@@ -1,5 +1,5 @@
 /** A program that writes to real storage, and the check of what must survive its power cut. */
-export interface Workload {
+export interface PowerCutWorkload {
   /** Calls `report` whenever something has been promised to be durable. */
   run(directory: string, seed: bigint, report: (line: string) => void): Promise<void>
   /** Recovers from `directory`, given the lines that were reported until then. Returns any problem. */

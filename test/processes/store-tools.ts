@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import type { Address } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
-import { until } from '../../harness/real/children.ts'
+import { pollUntil } from '../../harness/real/children.ts'
 
 const commandTimeoutMs = 60_000
 
@@ -50,7 +50,7 @@ export async function untilCapable({ network }: Pick<Platform, 'network'>, addre
       () => true,
       () => false,
     )
-  await until('the store accepts auth requests', isAccepted).finally(() => channel.close())
+  await pollUntil('the store accepts auth requests', isAccepted).finally(() => channel.close())
 }
 
 function run(program: string, args: readonly string[]): Promise<CommandOutput> {

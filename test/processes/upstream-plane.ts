@@ -5,8 +5,8 @@ import { defined } from '../../lib/platform/assert.ts'
 import { issueCertificate } from '../../lib/platform/node/certificates.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { createServerKeys, KubeApiserver, type ServerKeys } from '../e2e/kube-apiserver.ts'
-import { end, pidOf, requirePrograms, start, until } from '../../harness/real/children.ts'
-import { StoreCluster } from '../../harness/real/store-cluster.ts'
+import { end, pidOf, requirePrograms, startChild, pollUntil } from '../../harness/real/children.ts'
+import { RealStoreCluster } from '../../harness/real/store-cluster.ts'
 
 const leaders = ['scheduler', 'controller-manager'] as const
 export type UpstreamLeader = (typeof leaders)[number]
@@ -36,7 +36,7 @@ export function requireUpstreamPrograms(binary: string): void {
 export class UpstreamPlane {
   readonly #platform: Platform
   readonly #options: UpstreamOptions
-  readonly #etcd: StoreCluster
+  readonly #etcd: RealStoreCluster
   readonly #leaders = new Map<string, ChildProcess>()
   #servers: readonly KubeApiserver[] = []
   #keys: ServerKeys | undefined
@@ -44,7 +44,11 @@ export class UpstreamPlane {
   constructor(platform: Platform, options: UpstreamOptions) {
     this.#platform = platform
     this.#options = options
-    this.#etcd = new StoreCluster({ program: 'etcd', dir: `${options.dir}-etcd`, basePort: options.etcdPort })
+    this.#etcd = new RealStoreCluster({
+      program: 'etcd',
+      dir: `${options.dir}-etcd`,
+      basePort: options.etcdPort,
+    })
   }
 
   /** The first apiserver. Its files are in `dir`. */
@@ -99,7 +103,7 @@ export class UpstreamPlane {
       ]
       this.#leaders.set(
         name,
-        start({ path: `${dirname(this.#options.binary)}/kube-${kind}`, args, name, directory }),
+        startChild({ path: `${dirname(this.#options.binary)}/kube-${kind}`, args, name, directory }),
       )
     }
   }
@@ -116,7 +120,7 @@ export class UpstreamPlane {
     ]
     for (const path of paths) {
       const exists = async (): Promise<boolean> => (await this.server.request('GET', path)).status === 200
-      await until(`Kubernetes creates ${path}`, exists, { timeoutMs, everyMs: 100 })
+      await pollUntil(`Kubernetes creates ${path}`, exists, { timeoutMs, everyMs: 100 })
     }
   }
 

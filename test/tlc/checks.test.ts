@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import t from 'tap'
 import { checks } from './checks.ts'
 import { scopes } from './scopes.ts'
-import { membersOf, resultOf } from './tlc.ts'
+import { modelMembersOf, resultOf } from './tlc.ts'
 
 t.test('every rule of every specification has a switch, and a scope that shows it', async (t) => {
   const text = readdirSync('harness/spec/tla')
@@ -28,7 +28,7 @@ t.test('the result list has every check, each as expected', async (t) => {
 
 t.test('a model declares every member that its constants name', async (t) => {
   const constants = { Members: '{m1, m2, m10}', Trace: '<<<<m11, "Sync">>>>', TermsMax: 3 }
-  t.same(membersOf({ constants }), ['m1', 'm2', 'm10', 'm11'])
+  t.same(modelMembersOf({ constants }), ['m1', 'm2', 'm10', 'm11'])
 })
 
 t.test('a run of TLC that ends in an error is no result', async (t) => {

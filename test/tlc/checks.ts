@@ -1,15 +1,15 @@
 /** Everything that `npm run spec` checks, each with the result that it must have. */
-import { type Scope, scopes, withRulesOff } from './scopes.ts'
+import { type TlcScope, scopes, withRulesOff } from './scopes.ts'
 import { runTlc } from './tlc.ts'
 import { checkPlanted, checkProcesses, checkSeed, type TraceVerdict } from './traces.ts'
 
 export interface Check {
   /** Also a relative path. */
   readonly name: string
-  readonly run: (jar: string, directory: string) => Promise<CheckResult>
+  readonly run: (jar: string, directory: string) => Promise<TlcCheckResult>
 }
 
-export interface CheckResult {
+export interface TlcCheckResult {
   readonly isExpected: boolean
   /** States of a search, or steps of a counterexample or trace. */
   readonly size: number
@@ -44,7 +44,7 @@ export const checks: readonly Check[] = [
   ),
 ]
 
-function holds(scope: Scope): Check {
+function holds(scope: TlcScope): Check {
   return {
     name: `scope/${scope.name}`,
     run: async (jar, directory) => {
@@ -55,7 +55,7 @@ function holds(scope: Scope): Check {
   }
 }
 
-function fails(scope: Scope, rule: string): Check {
+function fails(scope: TlcScope, rule: string): Check {
   return {
     name: `without/${rule}`,
     run: async (jar, directory) => {

@@ -5,7 +5,7 @@ import { availableParallelism } from 'node:os'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { messageOf } from '../../lib/platform/assert.ts'
-import { type Check, checks, type CheckResult } from './checks.ts'
+import { type Check, checks, type TlcCheckResult } from './checks.ts'
 
 const usage = `Usage: npm run spec -- --tla2tools FILE [options] [PATTERN…]
 
@@ -50,7 +50,7 @@ function parseOptions(): Options | 'help' {
 }
 
 async function runChecks({ jar, jobs, directory, selected }: Options): Promise<number> {
-  const outcomes = new Map<Check, CheckResult>()
+  const outcomes = new Map<Check, TlcCheckResult>()
   const queue = selected.values()
   const work = async (): Promise<void> => {
     for (const check of queue) {

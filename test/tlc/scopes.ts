@@ -2,13 +2,13 @@
  * The bounds within which TLC checks each specification. A scope must hold with all rules, and have a
  * counterexample for each rule that it `shows`. Every rule is shown by some scope.
  */
-import type { Model } from './tlc.ts'
+import type { TlcModel } from './tlc.ts'
 
-export interface Scope {
+export interface TlcScope {
   readonly name: string
   /** The bounds in words. */
   readonly bounds: string
-  readonly model: Model
+  readonly model: TlcModel
   /** Rules that are off throughout, to get a variant of the protocol. */
   readonly variant?: readonly string[]
   readonly shows: readonly string[]
@@ -42,7 +42,7 @@ export const raftInvariants: readonly string[] = [
 
 const everything = ['crashes', 'snapshots', 'reads', 'step-downs', 'commits', 'any-order'] as const
 
-export const scopes: readonly Scope[] = [
+export const scopes: readonly TlcScope[] = [
   raft('elections', { terms: '* * *' }, ['one-vote', 'vote-for-newer-log', 'refuse-old-term']),
   raft('figure-8', { terms: '1 2 13 23' }, ['commit-own-term']),
   raft('replication', { terms: '1 2 1', busy: 1, proposals: 1 }, [
@@ -210,12 +210,12 @@ export const scopes: readonly Scope[] = [
 ]
 
 /** The model of a scope, with these rules switched off as well. */
-export function withRulesOff({ model, variant = [] }: Scope, rules: readonly string[]): Model {
+export function withRulesOff({ model, variant = [] }: TlcScope, rules: readonly string[]): TlcModel {
   const Off = `{${[...variant, ...rules].map((rule) => `"${rule}"`).join(', ')}}`
   return { ...model, constants: { ...model.constants, Off } }
 }
 
-function raft(name: string, bounds: RaftBounds, shows: readonly string[]): Scope {
+function raft(name: string, bounds: RaftBounds, shows: readonly string[]): TlcScope {
   const isSymmetric = !/\d/.test(bounds.terms) && bounds.confs === undefined
   const model = {
     module: 'RaftScope',
@@ -231,7 +231,7 @@ function raft(name: string, bounds: RaftBounds, shows: readonly string[]): Scope
   }
 }
 
-function simulated(name: string, bounds: RaftBounds): Scope {
+function simulated(name: string, bounds: RaftBounds): TlcScope {
   const simulation = { behaviours: 200, depth: 100 }
   const model = {
     module: 'RaftScope',
@@ -247,7 +247,7 @@ function election(
   bounds: RaftBounds,
   { lost = 0, hasTransfer = false }: { readonly lost?: number; readonly hasTransfer?: boolean },
   shows: readonly string[],
-): Scope {
+): TlcScope {
   const TermsMax = bounds.terms.split(' ').length + 3
   const model = {
     module: 'Election',
@@ -265,7 +265,7 @@ function election(
   return { name, bounds: `${describe(bounds)}; then ${['calm', ...then].join(', ')}`, model, shows }
 }
 
-function constantsOf(bounds: RaftBounds): Model['constants'] {
+function constantsOf(bounds: RaftBounds): TlcModel['constants'] {
   const { members = 3, terms, proposals = 0, confs = [], changes = 0, pending = 0, features = [] } = bounds
   const all = '123456789'.slice(0, members)
   const confOf = (text: string): string => {

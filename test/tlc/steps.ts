@@ -2,11 +2,11 @@
  * Translates what members have reported into steps of `RaftTrace.tla`. It decides nothing: a wrong guess
  * here makes TLC reject a correct run, and cannot make it accept a step that the specification forbids.
  */
-import type { Cause, TracedState, TraceEvent } from '../../raft/driver/trace.ts'
+import type { Cause, TracedState, DriverTraceEvent } from '../../raft/driver/trace.ts'
 import type { Message } from '../../raft/message.ts'
 import type { ConfState } from '../../raft/types.ts'
 import { raftInvariants } from './scopes.ts'
-import type { Model } from './tlc.ts'
+import type { TlcModel } from './tlc.ts'
 
 /** A member's term, vote and end of log, as the arguments of `HasState`. */
 type Image = readonly [term: number, vote: string, index: number, lastTerm: number]
@@ -25,11 +25,11 @@ interface Member {
 
 export interface Translation {
   readonly steps: readonly string[]
-  readonly model: Model
+  readonly model: TlcModel
 }
 
 /** Covers the first cluster in the trace, up to `stepsMax` or until a member is forced to lead alone. */
-export function translate(events: Iterable<TraceEvent>, stepsMax: number): Translation {
+export function translate(events: Iterable<DriverTraceEvent>, stepsMax: number): Translation {
   const translator = new Translator()
   for (const event of events) if (translator.steps.length >= stepsMax || !translator.add(event)) break
   const { steps, names, founders } = translator
@@ -55,7 +55,7 @@ class Translator {
   #cluster: string | undefined
 
   /** Returns false if the trace cannot go on. */
-  add(event: TraceEvent): boolean {
+  add(event: DriverTraceEvent): boolean {
     if ('sent' in event) {
       for (const message of event.sent) this.#sent(message)
       return true

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
-export interface Model {
+export interface TlcModel {
   readonly module: string
   /** The name of the temporal formula. Default `Spec`. */
   readonly specification?: string
@@ -28,8 +28,8 @@ export interface TlcResult {
 
 const sources = fileURLToPath(new URL('../../harness/spec/tla', import.meta.url))
 
-/** Leaves `Model.tla`, `Model.cfg` and `tlc.log` in `directory`. @throws Error if TLC itself fails */
-export async function runTlc(jar: string, model: Model, directory: string): Promise<TlcResult> {
+/** Leaves `TlcModel.tla`, `TlcModel.cfg` and `tlc.log` in `directory`. @throws Error if TLC itself fails */
+export async function runTlc(jar: string, model: TlcModel, directory: string): Promise<TlcResult> {
   // TLC looks up a statistics host at each start, unless this file in its home directory opts out.
   mkdirSync(`${directory}/.tlaplus`, { recursive: true })
   writeFileSync(`${directory}/.tlaplus/esc.txt`, 'NO_STATISTICS\n')
@@ -59,7 +59,7 @@ export async function runTlc(jar: string, model: Model, directory: string): Prom
 /** Undefined if TLC did not reach a verdict. */
 export function resultOf(
   output: string,
-  { properties = [] }: Pick<Model, 'properties'>,
+  { properties = [] }: Pick<TlcModel, 'properties'>,
 ): TlcResult | undefined {
   const named = /^Error: (?:Invariant|Action property|Temporal property) (\w+) (?:is|was) violated/m.exec(
     output,
@@ -79,7 +79,7 @@ export function resultOf(
  * Returns the members that the model's constants name. A trace uses a new name for each added member, so
  * there is no fixed list.
  */
-export function membersOf({ constants }: Pick<Model, 'constants'>): readonly string[] {
+export function modelMembersOf({ constants }: Pick<TlcModel, 'constants'>): readonly string[] {
   return [
     ...new Set([
       'm1',
@@ -90,22 +90,22 @@ export function membersOf({ constants }: Pick<Model, 'constants'>): readonly str
   ]
 }
 
-function moduleOf({ module, constants }: Model): string {
+function moduleOf({ module, constants }: TlcModel): string {
   const definitions = Object.entries(constants).map(([name, value]) => `The${name} == ${value}`)
   return [
     '---- MODULE Model ----',
     `EXTENDS ${module}`,
-    `CONSTANTS ${membersOf({ constants }).join(', ')}`,
+    `CONSTANTS ${modelMembersOf({ constants }).join(', ')}`,
     ...definitions,
     '====\n',
   ].join('\n')
 }
 
-function configurationOf(model: Model): string {
+function configurationOf(model: TlcModel): string {
   const hasNone = /^(Raft|Election)/.test(model.module)
   const lines = [
     `SPECIFICATION ${model.specification ?? 'Spec'}`,
-    ...[...(hasNone ? ['None'] : []), ...membersOf(model)].map((name) => `CONSTANT ${name} = ${name}`),
+    ...[...(hasNone ? ['None'] : []), ...modelMembersOf(model)].map((name) => `CONSTANT ${name} = ${name}`),
     ...Object.keys(model.constants).map((name) => `CONSTANT ${name} <- The${name}`),
     ...model.invariants.map((name) => `INVARIANT ${name}`),
     ...(model.properties ?? []).map((name) => `PROPERTY ${name}`),

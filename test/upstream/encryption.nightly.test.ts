@@ -7,7 +7,7 @@ import { resolve } from 'node:path'
 import t from 'tap'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { findKubeApiserver, KubeApiserver } from '../e2e/kube-apiserver.ts'
-import { StoreCluster } from '../../harness/real/store-cluster.ts'
+import { RealStoreCluster } from '../../harness/real/store-cluster.ts'
 import { skip } from '../../lib/platform/testing/skip.ts'
 
 const upstream = findKubeApiserver()
@@ -24,7 +24,7 @@ for (const provider of ['aesgcm', 'aescbc', 'secretbox']) {
       kind: 'EncryptionConfiguration',
       resources,
     })
-    const store = new StoreCluster({ dir: `${dir}-store`, basePort: 11_900 })
+    const store = new RealStoreCluster({ dir: `${dir}-store`, basePort: 11_900 })
     const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
     const both = {
       etcdUrls: [store.clientUrl(0)],

@@ -1,18 +1,18 @@
 /** Records what Kubernetes does, or searches for differences from it. See `README.md`. */
 import { existsSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
-import { isKubernetesVersion, type KubernetesVersion, latestVersion } from '../../lib/api/features.ts'
+import { isKubernetesVersion, type SupportedVersion, latestVersion } from '../../lib/api/features.ts'
 import { stringifyJson } from '../../lib/api/meta/json-text.ts'
 import { acceptedCalls } from './cel/calls.ts'
 import { celDifferences, readRecording, recordExpressions } from './cel/search.ts'
-import { generateScenarios } from './cluster/generator.ts'
-import { findDifferences, formatFinding, record, shrink } from './cluster/search.ts'
-import { readScenarios, topics, transcriptPath } from './cluster/topics.ts'
+import { generateClusterScenarios } from './cluster/generator.ts'
+import { findDifferingScenarios, formatFinding, recordTranscripts, shrinkFindings } from './cluster/search.ts'
+import { readClusterScenarios, clusterTopics, transcriptPath } from './cluster/topics.ts'
 import { formatTranscript } from './cluster/transcript.ts'
 import { recordNode, searchNode } from './node/comparison.ts'
 import { recordResponses } from './record.ts'
-import { findDifferences as findSequences } from './sequences/search.ts'
-import { startUpstream } from './servers.ts'
+import { findDifferingSequences as findSequences } from './sequences/search.ts'
+import { startUpstreamServer } from './servers.ts'
 
 const { positionals, values } = parseArgs({
   allowPositionals: true,
@@ -44,17 +44,17 @@ if (!command) throw new Error(`expected one of: ${[...commands.keys()].join(', '
 await command()
 
 async function recordScenarios(wanted: readonly string[]): Promise<void> {
-  const chosen = wanted.length > 0 ? wanted : topics()
-  const transcripts = await record(chosen.flatMap(readScenarios))
+  const chosen = wanted.length > 0 ? wanted : clusterTopics()
+  const transcripts = await recordTranscripts(chosen.flatMap(readClusterScenarios))
   for (const topic of chosen)
     writeFileSync(
       transcriptPath(topic),
-      transcripts.splice(0, readScenarios(topic).length).map(formatTranscript).join('\n'),
+      transcripts.splice(0, readClusterScenarios(topic).length).map(formatTranscript).join('\n'),
     )
 }
 
-async function recordCalls(version: KubernetesVersion): Promise<void> {
-  await using server = await startUpstream(version)
+async function recordCalls(version: SupportedVersion): Promise<void> {
+  await using server = await startUpstreamServer(version)
   writeFileSync(`test/upstream/cel/${version}.tsv`, `${(await acceptedCalls(server.send)).join('\n')}\n`)
 }
 
@@ -74,10 +74,10 @@ async function searchExpressions(file: string | undefined): Promise<void> {
 }
 
 async function searchScenarios(): Promise<void> {
-  const findings = await findDifferences(generateScenarios(seed, count))
+  const findings = await findDifferingScenarios(generateClusterScenarios(seed, count))
   console.error(`${findings.length} of ${count} scenarios differ`)
   for (const { title, differences } of findings) console.error(`shrinking ${title}: ${differences[0]?.key}`)
-  for (const finding of await shrink(findings)) console.log(formatFinding(finding))
+  for (const finding of await shrinkFindings(findings)) console.log(formatFinding(finding))
   process.exitCode = findings.length === 0 ? 0 : 1
 }
 
@@ -88,7 +88,7 @@ async function searchPods(): Promise<void> {
   process.exitCode = findings.length === 0 ? 0 : 1
 }
 
-async function searchSequences(version: KubernetesVersion): Promise<void> {
+async function searchSequences(version: SupportedVersion): Promise<void> {
   const tally = new Map<string, number>()
   const onDeliberate = (name: string) => {
     tally.set(name, (tally.get(name) ?? 0) + 1)

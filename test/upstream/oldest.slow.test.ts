@@ -2,6 +2,6 @@
 import t from 'tap'
 import { oldestVersion } from '../../lib/api/features.ts'
 import { replayConformance } from './replay.conformance.ts'
-import { featuresOf } from './servers.ts'
+import { comparedFeaturesOf } from './servers.ts'
 
-replayConformance(t, featuresOf(oldestVersion, true))
+replayConformance(t, comparedFeaturesOf(oldestVersion, true))

@@ -4,7 +4,7 @@
  * set or dropped.
  */
 import { fieldOf, isArray, valueAt } from '../../lib/api/meta/json.ts'
-import type { Trial } from './trials.ts'
+import type { VariationTrial } from './trials.ts'
 
 /** The suffix for a rejection that names the varied field. */
 export const atField = ' here'
@@ -14,7 +14,11 @@ const volatile =
   /^metadata\.(uid|resourceVersion|managedFields)|(creationTimestamp|timeAdded|last\w+Time)$|^spec\.(username|groups|extra)|^status\.(\w*[rR]ules|reason|error|incomplete|allowed)\b/
 const drawn = /(clusterIP|clusterIPs\.0|[nN]odePort|controller-uid)$/
 
-export function outcomeOf({ variation, expected, reply: { status, body, warnings } }: Trial): string {
+export function trialOutcomeOf({
+  variation,
+  expected,
+  reply: { status, body, warnings },
+}: VariationTrial): string {
   if (status >= 300 || status === 0) {
     const causes = valueAt(body, ['details', 'causes'])
     const fields = (isArray(causes) ? causes : []).map((cause) =>

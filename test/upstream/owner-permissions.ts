@@ -1,6 +1,6 @@
 /** Requests of users with limited permissions, for the plugin OwnerReferencesPermissionEnforcement. */
 import { fieldOf } from '../../lib/api/meta/json.ts'
-import type { Server } from './servers.ts'
+import type { ServerUnderTest } from './servers.ts'
 
 const rbac = '/apis/rbac.authorization.k8s.io/v1'
 const maps = '/api/v1/namespaces/default/configmaps'
@@ -40,7 +40,7 @@ const references: Readonly<Record<string, readonly object[]>> = {
  * Each user creates an object with each owner reference, and also adds that reference to three existing
  * objects.
  */
-export async function ownerOutcomes({ send, wait }: Server): Promise<ReadonlyMap<string, string>> {
+export async function ownerOutcomes({ send, wait }: ServerUnderTest): Promise<ReadonlyMap<string, string>> {
   const version = { name: 'v1', served: true, storage: true, schema: { openAPIV3Schema: { type: 'object' } } }
   await send('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', {
     metadata: { name: 'cows.farm.test' },

@@ -9,19 +9,19 @@ import { skip } from '../../lib/platform/testing/skip.ts'
 import { E2eCluster } from '../e2e/cluster.ts'
 import { buildRelease, release010, releases } from '../e2e/earlier-release.ts'
 import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
-import { User } from '../e2e/user.ts'
-import { type FieldRule, guaranteed, required, sendSparse } from './persisted-types.ts'
-import { startUpstream } from './servers.ts'
-import { subjectsOf, topics } from './subjects.ts'
-import type { Send } from './trials.ts'
+import { E2eUser } from '../e2e/user.ts'
+import { type FieldRule, guaranteed, requiredFieldRule, sendSparse } from './persisted-types.ts'
+import { startUpstreamServer } from './servers.ts'
+import { baseObjectsOf, objectTopics } from './subjects.ts'
+import type { SendRequest } from './trials.ts'
 
 const timeout = 600_000
 t.setTimeout(6 * timeout)
 
-async function checkServer(t: Test, send: Send, rules: readonly FieldRule[]) {
+async function checkServer(t: Test, send: SendRequest, rules: readonly FieldRule[]) {
   const lacking = new Set<string>()
   let total = 0
-  for (const subject of topics().flatMap((topic) => subjectsOf(topic, oldestVersion))) {
+  for (const subject of objectTopics().flatMap((topic) => baseObjectsOf(topic, oldestVersion))) {
     const { accepted, missing } = await sendSparse(send, subject, rules, 5)
     total += accepted
     for (const field of missing) lacking.add(field)
@@ -32,8 +32,8 @@ async function checkServer(t: Test, send: Send, rules: readonly FieldRule[]) {
 
 t.test('kube-apiserver returns objects of the persisted types', { timeout }, async (t) => {
   if (!findKubeApiserver()) return skip(t, 'needs kube-apiserver')
-  await using server = await startUpstream(oldestVersion)
-  await checkServer(t, server.send, [guaranteed, required])
+  await using server = await startUpstreamServer(oldestVersion)
+  await checkServer(t, server.send, [guaranteed, requiredFieldRule])
 })
 
 for (const [version, commit] of Object.entries(releases))
@@ -47,7 +47,7 @@ for (const [version, commit] of Object.entries(releases))
       execFileSync('npm', ['ci', '--omit=dev', '--ignore-scripts'], { cwd: directory })
     }
     const cluster = new E2eCluster('persisted-types', undefined)
-    const user = new User(cluster)
+    const user = new E2eUser(cluster)
     await cluster.purge()
     t.teardown(async () => {
       user.close()
@@ -65,7 +65,7 @@ for (const [version, commit] of Object.entries(releases))
       '28900',
     ]
     t.match(await cluster.run(process.execPath, [program, 'up', ...flags]), { code: 0 })
-    const send: Send = async (method, path, body) => {
+    const send: SendRequest = async (method, path, body) => {
       const response = await user.client.raw({ method, path, body })
       const text = await readText(response.body)
       return {

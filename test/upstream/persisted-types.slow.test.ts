@@ -7,9 +7,9 @@ import { withSpecAndStatus } from '../../lib/api/meta/spec-and-status.ts'
 import { parseWatchLine } from '../../lib/client/watch-stream.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { renderPersistedTypes, typeNamesIn } from '../../tools/api-schema/persisted-types.ts'
-import { guaranteed, missingFields, required, sendSparse } from './persisted-types.ts'
-import { featuresOf, startSkedia } from './servers.ts'
-import { subjectsOf, topics } from './subjects.ts'
+import { guaranteed, missingFields, requiredFieldRule, sendSparse } from './persisted-types.ts'
+import { comparedFeaturesOf, startSkedia } from './servers.ts'
+import { baseObjectsOf, objectTopics } from './subjects.ts'
 
 t.setTimeout(300_000)
 
@@ -26,7 +26,7 @@ t.test('the check notices a missing field at any depth', async (t) => {
   const lacking = missingFields(pod, type, guaranteed)
   for (const field of ['Pod.status', 'PodSpec.restartPolicy', 'ContainerPort.protocol'])
     t.ok(lacking.includes(field), field)
-  t.same(missingFields(pod, type, required), ['Container.name', 'ContainerPort.containerPort'])
+  t.same(missingFields(pod, type, requiredFieldRule), ['Container.name', 'ContainerPort.containerPort'])
 })
 
 t.test('an object that an earlier release stored without its spec or status is read with them', async (t) => {
@@ -44,13 +44,13 @@ for (const version of [oldestVersion, latestVersion])
     `whatever the apiserver accepts as ${version} has its guaranteed and required fields`,
     { timeout: 300_000 },
     async (t) => {
-      for (const topic of topics()) {
-        await using server = await startSkedia(featuresOf(version))
-        for (const subject of subjectsOf(topic, version)) {
+      for (const topic of objectTopics()) {
+        await using server = await startSkedia(comparedFeaturesOf(version))
+        for (const subject of baseObjectsOf(topic, version)) {
           const { accepted, missing } = await sendSparse(
             server.send,
             subject,
-            [guaranteed, required],
+            [guaranteed, requiredFieldRule],
             runs(5),
           )
           t.ok(accepted > 0, `${subject.name} is accepted`)

@@ -2,12 +2,12 @@
 import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { fieldOf, isArray, isObject } from '../../lib/api/meta/json.ts'
-import { type Definition, definitionOf, type TypeSchema } from '../../lib/api/meta/schema.ts'
+import { type Definition, schemaDefinitionOf, type TypeSchema } from '../../lib/api/meta/schema.ts'
 import { guaranteedFields, unprocessedFields } from '../../tools/api-schema/guaranteed-fields.ts'
 import { typeNamesIn } from '../../tools/api-schema/persisted-types.ts'
-import type { Subject } from './subjects.ts'
-import { prepareSubject, type Reply, type Send } from './trials.ts'
-import { varied, variationsOf } from './variations.ts'
+import type { BaseObject } from './subjects.ts'
+import { prepareSubject, type ServerReply, type SendRequest } from './trials.ts'
+import { varied, objectVariationsOf } from './variations.ts'
 
 const typeNames = typeNamesIn(readFileSync('lib/api/types.ts', 'utf8'))
 
@@ -27,7 +27,7 @@ export const guaranteed: FieldRule = {
 }
 
 /** The required fields of the OpenAPI schema, except those that Go serializes as null when they are unset. */
-export const required: FieldRule = {
+export const requiredFieldRule: FieldRule = {
   fieldsOf: ({ fields }) =>
     [...fields.values()]
       .filter((field) => field.isRequired && field.default !== undefined)
@@ -40,7 +40,7 @@ export function missingFields(value: unknown, type: TypeSchema, rule: FieldRule)
   if (type.kind === 'list' && isArray(value))
     return value.flatMap((item) => missingFields(item, type.item, rule))
   if (type.kind !== 'struct' || !isObject(value)) return []
-  const definition = definitionOf(type.name)
+  const definition = schemaDefinitionOf(type.name)
   const own = rule.fieldsOf(definition).filter((field) => value[field] === undefined || value[field] === null)
   const inner = [...definition.fields.values()]
     .filter(({ name }) => rule.descends(definition, name))
@@ -58,15 +58,15 @@ export interface SparseResult {
  * without `samples` random sets of fields. Returns what the accepted responses lack.
  */
 export async function sendSparse(
-  send: Send,
-  subject: Subject,
+  send: SendRequest,
+  subject: BaseObject,
   rules: readonly FieldRule[],
   samples: number,
 ): Promise<SparseResult> {
   const { kind, object, collection } = await prepareSubject(send, subject)
   const missing = new Set<string>()
   let accepted = 0
-  const check = ({ status, body }: Reply): void => {
+  const check = ({ status, body }: ServerReply): void => {
     if (status !== 200 && status !== 201) return
     accepted += 1
     for (const rule of rules)
@@ -98,7 +98,7 @@ export async function sendSparse(
 
 function sparseCopies(object: unknown, samples: number): readonly unknown[] {
   const fields = isObject(object) ? object : {}
-  const removals = variationsOf({
+  const removals = objectVariationsOf({
     name: '',
     object: { apiVersion: '', kind: '', ...fields, metadata: {} },
   }).filter(({ label }) => label === 'absent' || label === '{}' || label === '""')

@@ -5,11 +5,11 @@ import { readFileSync } from 'node:fs'
 import type { Test } from 'tap'
 import type { Features } from '../../lib/api/features.ts'
 import { parseOutcomes } from './outcome-file.ts'
-import { atField, outcomeOf } from './outcome.ts'
+import { atField, trialOutcomeOf } from './outcome.ts'
 import { requestOutcomes } from './requests.ts'
 import { startSkedia } from './servers.ts'
-import { outcomesPath, readOutcomes, subjectsOf, topics } from './subjects.ts'
-import { keyOf, trialsOf } from './trials.ts'
+import { outcomesPath, readOutcomes, baseObjectsOf, objectTopics } from './subjects.ts'
+import { trialKeyOf, trialsOf } from './trials.ts'
 
 export function replayConformance(t: Test, features: Features): void {
   const { version } = features
@@ -25,16 +25,16 @@ export function replayConformance(t: Test, features: Features): void {
     for (const [key, found] of outcomes) t.equal(found, differences.get(key) ?? recorded.get(key), key)
   })
 
-  for (const topic of topics()) {
+  for (const topic of objectTopics()) {
     const claim = `${topic}: every variation behaves as in ${version}, except for known differences`
     void t.test(claim, { timeout: 300_000 }, async (t) => {
       const recorded = readOutcomes(topic, version)
       await using server = await startSkedia(features)
-      for (const subject of subjectsOf(topic, version)) {
+      for (const subject of baseObjectsOf(topic, version)) {
         const surprises: object[] = []
         for await (const trial of trialsOf(server.send, subject)) {
-          const key = keyOf(subject, trial)
-          const found = outcomeOf(trial)
+          const key = trialKeyOf(subject, trial)
+          const found = trialOutcomeOf(trial)
           const wanted = differences.get(key) ?? recorded.get(key)
           // It is acceptable to name the varied field where upstream names a different one.
           if (found !== wanted && found !== `${wanted}${atField}`) surprises.push({ key, found, wanted })

@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs'
 import { parse } from 'yaml'
 import { canonicalJson, fieldOf, isArray, trusted } from '../../lib/api/meta/json.ts'
-import type { Reply, Send } from './trials.ts'
+import type { ServerReply, SendRequest } from './trials.ts'
 
 interface Step {
   /** A method or a type of patch, and a path in which `~` is the namespace: `merge /api/v1/~/pods/a`. */
@@ -27,7 +27,7 @@ export const patchTypes: Readonly<Record<string, string>> = {
  * Returns the outcome of each step, keyed as in `outcome-file.ts`. Each scenario runs in a namespace
  * named after it.
  */
-export async function requestOutcomes(send: Send): Promise<ReadonlyMap<string, string>> {
+export async function requestOutcomes(send: SendRequest): Promise<ReadonlyMap<string, string>> {
   const text = readFileSync('test/upstream/requests.yaml', 'utf8')
   const scenarios = trusted<Record<string, Record<string, Step>>>(parse(text, { merge: true }))
   const outcomes = new Map<string, string>()
@@ -44,7 +44,7 @@ export async function requestOutcomes(send: Send): Promise<ReadonlyMap<string, s
   return outcomes
 }
 
-function outcomeOf({ show = [] }: Step, { status, body, warnings }: Reply): string {
+function outcomeOf({ show = [] }: Step, { status, body, warnings }: ServerReply): string {
   const shown = show.map((path) => `${path}=${shownAt(body, path.split('.'))}`)
   return [status, ...shown, ...warnings.map((text) => `! ${text}`)].join(' | ')
 }

@@ -10,12 +10,12 @@ import { services } from '../../lib/api/core/service.ts'
 import { serviceAccounts } from '../../lib/api/core/service-account.ts'
 import type { Node, Pod, PodSpec } from '../../lib/api/types.ts'
 import { seededRandom } from '../../lib/platform/random.ts'
-import { decideAgain, type Explanation, readSchedulerConfiguration } from '../../scheduler/index.ts'
-import { nodeOf, podOf } from '../../scheduler/testing/objects.ts'
+import { decideAgain, type SchedulingExplanation, readSchedulerConfiguration } from '../../scheduler/index.ts'
+import { nodeOfShape, podOfShape } from '../../scheduler/testing/objects.ts'
 import { E2eCluster } from '../e2e/cluster.ts'
 import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
-import { User } from '../e2e/user.ts'
-import { end, start } from '../../harness/real/children.ts'
+import { E2eUser } from '../e2e/user.ts'
+import { end, startChild } from '../../harness/real/children.ts'
 import { skip } from '../../lib/platform/testing/skip.ts'
 
 const binary = findKubeApiserver()?.replace(/kube-apiserver$/, 'kube-scheduler')
@@ -91,7 +91,7 @@ void t.test('every plugin produces the same scores as kube-scheduler', { timeout
     return
   }
   const cluster = new E2eCluster('kube-scheduler', 13_480)
-  const user = new User(cluster)
+  const user = new E2eUser(cluster)
   t.teardown(() => {
     user.close()
     return cluster.purge()
@@ -123,7 +123,7 @@ void t.test('every plugin produces the same scores as kube-scheduler', { timeout
     }),
   )
   const { settings } = await readSchedulerConfiguration(platform.files, path)
-  const theirs = start({
+  const theirs = startChild({
     path: binary,
     args: [`--config=${path}`, '--secure-port=0', '--vmodule=schedule_one=10'],
     name: 'theirs',
@@ -156,7 +156,7 @@ void t.test('every plugin produces the same scores as kube-scheduler', { timeout
 })
 
 /** Weighted scores as `node plugin score`. Zeros are omitted, because a plugin may skip scoring instead. */
-function scoresOf({ plugins, fitting }: Explanation): readonly string[] {
+function scoresOf({ plugins, fitting }: SchedulingExplanation): readonly string[] {
   return withoutZeros(
     fitting.flatMap(({ node, scores }) =>
       plugins.map(({ name, weight }, index) => `${node} ${name} ${(scores[index] ?? 0) * weight}`),
@@ -180,7 +180,7 @@ function oneOf<T>(...choices: readonly [T, ...T[]]): T {
 }
 
 function drawNode(name: string): Node {
-  return nodeOf({
+  return nodeOfShape({
     name,
     cpu: oneOf('2', '3500m', '8'),
     memory: oneOf('3Gi', '7G', '16Gi'),
@@ -212,7 +212,7 @@ function drawPod(name: string): Pod {
       ],
     },
   )
-  return podOf({
+  return podOfShape({
     name,
     labels: { app: oneOf('a', 'b', 'c') },
     ...oneOf<object>({}, { cpu: '250m' }, { cpu: '100m', memory: '900Mi' }, { cpu: '700m', memory: '300M' }),

@@ -2,7 +2,7 @@
 import { tmpdir } from 'node:os'
 import {
   type Features,
-  type KubernetesVersion,
+  type SupportedVersion,
   latestVersion,
   resolveFeatures,
 } from '../../lib/api/features.ts'
@@ -14,18 +14,18 @@ import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
 import { hasEtcd } from '../processes/store-tools.ts'
 import { UpstreamPlane } from '../processes/upstream-plane.ts'
-import type { Send } from './trials.ts'
+import type { SendRequest } from './trials.ts'
 
-export interface Server extends AsyncDisposable {
+export interface ServerUnderTest extends AsyncDisposable {
   /** For a watch, the response body is the entire stream as a string. */
-  readonly send: Send
+  readonly send: SendRequest
   readonly wait: (ms: number) => Promise<void>
   /** Starts an HTTPS server that this server can call, and returns its `clientConfig`. */
   readonly serve: (request: HttpHandler['request']) => Promise<{ url: string; caBundle: string }>
 }
 
 /** Both servers also serve the alpha version of the mutating policies, which is the only one in 1.33. */
-export function featuresOf(version: KubernetesVersion, isLenient = false): Features {
+export function comparedFeaturesOf(version: SupportedVersion, isLenient = false): Features {
   return resolveFeatures({ version, isLenient, gates: { MutatingAdmissionPolicy: true } })
 }
 
@@ -34,7 +34,10 @@ const ownerPlugin = 'OwnerReferencesPermissionEnforcement'
 
 export const runtimeConfig = { 'admissionregistration.k8s.io/v1alpha1': true }
 
-export async function startSkedia(features: Features, ...disabledPlugins: string[]): Promise<Server> {
+export async function startSkedia(
+  features: Features,
+  ...disabledPlugins: string[]
+): Promise<ServerUnderTest> {
   const world = new ServerWorld(1n)
   await world.start('a1', {
     features,
@@ -68,7 +71,7 @@ const etcdPort = 11_010
 export const upstreamEtcdUrl = `http://127.0.0.1:${etcdPort}`
 
 /** @throws if etcd or kube-apiserver is missing */
-export async function startUpstream(version: KubernetesVersion): Promise<Server> {
+export async function startUpstreamServer(version: SupportedVersion): Promise<ServerUnderTest> {
   const binary = findKubeApiserver()
   if (!binary || !hasEtcd())
     throw new Error('this needs etcd, and a kube-apiserver on the PATH or in SKEDIA_KUBE_APISERVER')

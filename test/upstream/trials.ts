@@ -1,33 +1,33 @@
 /** Sends every variation of a subject to an API server as a dry-run create, update or status update. */
-import { catalog, prereleaseKinds } from '../../lib/api/catalog.ts'
+import { kindCatalog, prereleaseKinds } from '../../lib/api/catalog.ts'
 import type { Kind, KubeObject } from '../../lib/api/kind.ts'
 import { fieldOf, withValueAt } from '../../lib/api/meta/json.ts'
 import { apiVersionOf } from '../../lib/api/meta/owner.ts'
-import type { Subject } from './subjects.ts'
-import { type Variation, variationsOf, varied } from './variations.ts'
+import type { BaseObject } from './subjects.ts'
+import { type Variation, objectVariationsOf, varied } from './variations.ts'
 
-export interface Reply {
+export interface ServerReply {
   readonly status: number
   readonly body: unknown
   readonly warnings: readonly string[]
 }
 
-export type Send = (
+export type SendRequest = (
   method: string,
   path: string,
   body?: unknown,
   headers?: Readonly<Record<string, string>>,
-) => Promise<Reply>
+) => Promise<ServerReply>
 
-export interface Trial {
+export interface VariationTrial {
   readonly verb: 'create' | 'update' | 'status'
   readonly variation: Variation
   /** The expected response if the server accepts the variation unchanged. */
   readonly expected: unknown
-  readonly reply: Reply
+  readonly reply: ServerReply
 }
 
-const comparedKinds: readonly Kind[] = [...catalog, ...prereleaseKinds]
+const comparedKinds: readonly Kind[] = [...kindCatalog, ...prereleaseKinds]
 
 const unchanged: Variation = { path: ['unchanged'], label: 'valid', value: undefined, isPlausible: true }
 
@@ -35,17 +35,17 @@ const unchanged: Variation = { path: ['unchanged'], label: 'valid', value: undef
  * Does not clean up the namespace, or the object created for update trials.
  * @throws if the unmodified subject is rejected
  */
-export async function* trialsOf(send: Send, subject: Subject): AsyncGenerator<Trial> {
+export async function* trialsOf(send: SendRequest, subject: BaseObject): AsyncGenerator<VariationTrial> {
   const { status } = subject.object
   const { object, collection } = await prepareSubject(send, subject)
 
   async function* attempt(
-    verb: Trial['verb'],
+    verb: VariationTrial['verb'],
     url: string,
     base: unknown,
     variations: readonly Variation[],
-  ): AsyncGenerator<Trial> {
-    const dryRun = (body: unknown): Promise<Reply> =>
+  ): AsyncGenerator<VariationTrial> {
+    const dryRun = (body: unknown): Promise<ServerReply> =>
       send(verb === 'create' ? 'POST' : 'PUT', `${url}?dryRun=All`, body)
     const reply = await dryRun(base)
     const baseline = accepted(reply)
@@ -59,7 +59,7 @@ export async function* trialsOf(send: Send, subject: Subject): AsyncGenerator<Tr
       }
   }
 
-  const all = variationsOf(subject)
+  const all = objectVariationsOf(subject)
   const ofObject = all.filter(({ path }) => path[0] !== 'status')
   yield* attempt('create', collection, object, ofObject)
   if (subject.updates === false) return
@@ -82,8 +82,8 @@ export async function* trialsOf(send: Send, subject: Subject): AsyncGenerator<Tr
 
 /** Creates the subject's namespace. Returns the object without its status, and its collection path. */
 export async function prepareSubject(
-  send: Send,
-  subject: Subject,
+  send: SendRequest,
+  subject: BaseObject,
 ): Promise<{ readonly kind: Kind; readonly object: KubeObject; readonly collection: string }> {
   const { status: _status, ...given } = subject.object
   const kind = comparedKinds.find(
@@ -98,13 +98,13 @@ export async function prepareSubject(
   return { kind, object, collection }
 }
 
-function accepted({ status, body }: Reply): unknown {
+function accepted({ status, body }: ServerReply): unknown {
   if (status !== 200 && status !== 201)
     throw new Error(`a valid object was rejected with ${status}: ${JSON.stringify(body)}`)
   return body
 }
 
 /** `pod create spec.hostname = "other"` */
-export function keyOf(subject: Subject, { verb, variation }: Trial): string {
+export function trialKeyOf(subject: BaseObject, { verb, variation }: VariationTrial): string {
   return `${subject.name} ${verb} ${variation.path.join('.')} = ${variation.label}`
 }

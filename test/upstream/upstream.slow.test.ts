@@ -5,16 +5,16 @@ import { latestVersion } from '../../lib/api/features.ts'
 import { withValueAt } from '../../lib/api/meta/json.ts'
 import { apiVersionOf } from '../../lib/api/meta/owner.ts'
 import { replayConformance } from './replay.conformance.ts'
-import { featuresOf, runtimeConfig, startSkedia } from './servers.ts'
-import { subjectsOf, topics } from './subjects.ts'
+import { comparedFeaturesOf, runtimeConfig, startSkedia } from './servers.ts'
+import { baseObjectsOf, objectTopics } from './subjects.ts'
 import { prepareSubject } from './trials.ts'
 
-const features = featuresOf(latestVersion)
+const features = comparedFeaturesOf(latestVersion)
 
 void t.test('every kind that can be updated has a subject', async (t) => {
   const covered = new Set(
-    topics()
-      .flatMap((topic) => subjectsOf(topic))
+    objectTopics()
+      .flatMap((topic) => baseObjectsOf(topic))
       .map(({ object }) => `${object.apiVersion} ${object.kind}`),
   )
   t.same(
@@ -32,7 +32,7 @@ void t.test(
     // Disable this plugin: as upstream, an apply cannot remove the tolerations that it adds to a pod.
     await using server = await startSkedia(features, 'DefaultTolerationSeconds')
     const headers = { 'content-type': 'application/apply-patch+yaml' }
-    for (const subject of topics().flatMap((topic) => subjectsOf(topic))) {
+    for (const subject of objectTopics().flatMap((topic) => baseObjectsOf(topic))) {
       const { kind, object, collection } = await prepareSubject(server.send, subject)
       if (kind.isAction) continue
       const annotation = ['metadata', 'annotations', 'kubectl.kubernetes.io/last-applied-configuration']

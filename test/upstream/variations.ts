@@ -1,6 +1,6 @@
 /** Generates variations of a valid object, each differing in one field. */
 import { deepEqual, fieldOf, isArray, isObject, withValueAt } from '../../lib/api/meta/json.ts'
-import type { Subject } from './subjects.ts'
+import type { BaseObject } from './subjects.ts'
 
 export interface Variation {
   readonly path: readonly string[]
@@ -44,7 +44,7 @@ const enumerations: readonly (readonly string[])[] = [
 const maps =
   /^(labels|annotations|matchLabels|nodeSelector|data|binaryData|limits|requests|hard|capacity|max|podFixed|parameters)$/
 
-export function variationsOf({ object, vary, also = {} }: Subject): readonly Variation[] {
+export function objectVariationsOf({ object, vary, also = {} }: BaseObject): readonly Variation[] {
   const roots =
     vary ?? Object.keys(object).filter((field) => !['apiVersion', 'kind', 'metadata'].includes(field))
   const derived = [...walk(object, [])].filter(

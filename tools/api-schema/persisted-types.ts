@@ -1,7 +1,7 @@
 /** Renders the types of stored objects from the schema table and `guaranteed-fields.ts`. */
-import { catalog } from '../../lib/api/catalog.ts'
+import { kindCatalog } from '../../lib/api/catalog.ts'
 import { apiVersionOf } from '../../lib/api/meta/owner.ts'
-import { type Definition, definitionOf, type FieldSchema, structOf } from '../../lib/api/meta/schema.ts'
+import { type Definition, schemaDefinitionOf, type FieldSchema, structOf } from '../../lib/api/meta/schema.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { guaranteedFields, unprocessedFields } from './guaranteed-fields.ts'
 
@@ -13,7 +13,7 @@ export function typeNamesIn(apiTypes: string): ReadonlyMap<string, string> {
 
 export function renderPersistedTypes(names: ReadonlyMap<string, string>): string {
   const listed = new Map([...names].filter(([, name]) => name in guaranteedFields))
-  const declarations = [...listed].map(([definition]) => renderType(definitionOf(definition), listed))
+  const declarations = [...listed].map(([definition]) => renderType(schemaDefinitionOf(definition), listed))
   const pairs = [...listed]
     .filter(([definition]) => kindOf(definition))
     .map(([definition, name]) => `| readonly [api.${name}, ${persistedName(definition)}]`)
@@ -41,8 +41,8 @@ function renderParts(listed: ReadonlyMap<string, string>): string {
   return rows
 }
 
-function kindOf(definition: string): (typeof catalog)[number] | undefined {
-  return catalog.find((kind) => kind.definition === definition)
+function kindOf(definition: string): (typeof kindCatalog)[number] | undefined {
+  return kindCatalog.find((kind) => kind.definition === definition)
 }
 
 function persistedName(definition: string): string {

@@ -5,7 +5,7 @@
  * Upstream's files do not say which Go fields are pointers, that is, whether zero or '' means "absent". The
  * lists below supply that; check them against `types.go` when a field is added.
  */
-import type { Message, Schema, Upstream } from './upstream.ts'
+import type { ProtoFieldTable, OpenApiSchema, Upstream } from './upstream.ts'
 
 interface Table {
   readonly names: readonly string[]
@@ -99,7 +99,7 @@ const renamed: Readonly<Record<string, string>> = {
 
 const metaTypes = 'io.k8s.apimachinery.pkg.apis.meta.v1.'
 /** Served types that the OpenAPI documents omit. */
-const added: Readonly<Record<string, Schema>> = {
+const added: Readonly<Record<string, OpenApiSchema>> = {
   [`${metaTypes}PartialObjectMetadata`]: {
     type: 'object',
     properties: {
@@ -146,7 +146,7 @@ function isServed(name: string): boolean {
   )
 }
 
-function jsonName(field: string, properties: Readonly<Record<string, Schema>>): string | undefined {
+function jsonName(field: string, properties: Readonly<Record<string, OpenApiSchema>>): string | undefined {
   const kebab = field.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
   return [field, renamed[field] ?? field, kebab, `$${field}`].find((name) => Object.hasOwn(properties, name))
 }
@@ -155,7 +155,7 @@ function jsonName(field: string, properties: Readonly<Record<string, Schema>>): 
  * s string, y bytes, i int32, l int64, d double, b boolean, o free object, * anything, #n definition, [x
  * list, {x map.
  */
-function typeOf(schema: Schema, names: readonly string[]): string {
+function typeOf(schema: OpenApiSchema, names: readonly string[]): string {
   if (schema.$ref !== undefined) {
     const index = names.indexOf(schema.$ref)
     return index === -1 ? '*' : `#${index}`
@@ -185,7 +185,7 @@ function zeroIsAbsent(type: string, field: string, letter: string, isRequired: b
   return type.endsWith('Status') || listed(plainScalars, type, field)
 }
 
-function extrasOf(schema: Schema): Extras | undefined {
+function extrasOf(schema: OpenApiSchema): Extras | undefined {
   const extras: Extras = {}
   if (schema['x-kubernetes-list-type'] !== undefined) extras['l'] = schema['x-kubernetes-list-type']
   if (schema['x-kubernetes-list-map-keys'] !== undefined) extras['k'] = schema['x-kubernetes-list-map-keys']
@@ -202,8 +202,8 @@ function extrasOf(schema: Schema): Extras | undefined {
 
 /** Go's embedded structs are nested messages in protobuf, but inlined in JSON. */
 function inlinesOf(
-  message: Message,
-  properties: Readonly<Record<string, Schema>>,
+  message: ProtoFieldTable,
+  properties: Readonly<Record<string, OpenApiSchema>>,
   packageName: string,
   messages: Upstream['messages'],
 ): readonly Inline[] {
@@ -225,7 +225,7 @@ function inlinesOf(
 
 function render(
   name: string,
-  schema: Schema,
+  schema: OpenApiSchema,
   names: readonly string[],
   messages: Upstream['messages'],
 ): Table['definitions'][number] {
@@ -261,7 +261,7 @@ function render(
   }
 }
 
-export function renderTable(table: Table): string {
+export function renderSchemaTable(table: Table): string {
   return (
     `/** The table as JSON text, read by lib/api/meta/schema.ts on first use. */\n` +
     `export const schemaText =\n  ${JSON.stringify(JSON.stringify(table)).replaceAll("'", "\\'").replaceAll('\\"', '"').replace(/^"|"$/g, "'")}\n`

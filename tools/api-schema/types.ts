@@ -4,7 +4,7 @@
  * A type is named after its kind. If groups share a kind, core or else the newest version keeps the plain
  * name, and the others are prefixed with group and version (`EventsV1Event`).
  */
-import type { Schema, Upstream } from './upstream.ts'
+import type { OpenApiSchema, Upstream } from './upstream.ts'
 
 const primitives: Readonly<Record<string, string>> = {
   'io.k8s.apimachinery.pkg.util.intstr.IntOrString': 'number | string',
@@ -48,7 +48,7 @@ function nameTypes(definitions: readonly string[]): Map<string, string> {
   return names
 }
 
-function render(schema: Schema, names: ReadonlyMap<string, string>): string {
+function render(schema: OpenApiSchema, names: ReadonlyMap<string, string>): string {
   if (schema.$ref !== undefined) {
     const target = schema.$ref
     return primitives[target] ?? names.get(target) ?? 'unknown'
@@ -69,7 +69,7 @@ function quote(field: string): string {
   return /^[A-Za-z_][\w]*$/.test(field) ? field : `'${field}'`
 }
 
-function renderType(definition: string, schema: Schema, names: ReadonlyMap<string, string>): string {
+function renderType(definition: string, schema: OpenApiSchema, names: ReadonlyMap<string, string>): string {
   const isTopLevel = (schema['x-kubernetes-group-version-kind']?.length ?? 0) > 0
   const fields = Object.entries(schema.properties ?? {}).map(([field, value]) => {
     const isAlwaysPresent = isTopLevel && ['apiVersion', 'kind', 'metadata'].includes(field)

@@ -7,13 +7,13 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import protobuf from 'protobufjs'
 
-export interface Schema {
+export interface OpenApiSchema {
   readonly type?: string
   readonly format?: string
   readonly $ref?: string
-  readonly items?: Schema
-  readonly additionalProperties?: Schema | boolean
-  readonly properties?: Readonly<Record<string, Schema>>
+  readonly items?: OpenApiSchema
+  readonly additionalProperties?: OpenApiSchema | boolean
+  readonly properties?: Readonly<Record<string, OpenApiSchema>>
   readonly required?: readonly string[]
   readonly default?: unknown
   readonly 'x-kubernetes-group-version-kind'?: readonly Gvk[] | string
@@ -31,11 +31,11 @@ interface Gvk {
 }
 
 /** The fields of a protobuf message, by name. */
-export type Message = Readonly<Record<string, readonly [number: number, type: string]>>
+export type ProtoFieldTable = Readonly<Record<string, readonly [number: number, type: string]>>
 
 export interface Upstream {
-  readonly definitions: Record<string, Schema>
-  readonly messages: Record<string, Message>
+  readonly definitions: Record<string, OpenApiSchema>
+  readonly messages: Record<string, ProtoFieldTable>
 }
 
 export const openApiDirectory = 'api/openapi-spec/v3'
@@ -61,7 +61,7 @@ export function readUpstream(root: string): Upstream {
 
 function readDefinitions(directory: string): Upstream['definitions'] {
   const entries = filesIn(directory, '.json').flatMap((text) =>
-    Object.entries<Schema>(JSON.parse(text, simplify).components?.schemas ?? {}),
+    Object.entries<OpenApiSchema>(JSON.parse(text, simplify).components?.schemas ?? {}),
   )
   return Object.fromEntries(entries.filter(([name]) => !unusedType.test(name)))
 }

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { moduleOf } from '../sources.ts'
-import type { Job } from './jobs.ts'
+import type { RunnerJob } from './jobs.ts'
 
 /**
  * The most files in one batch. Batches do not depend on the machine or on timing, so that a failure can be
@@ -24,9 +24,9 @@ const v8Flags = [
  * Combines unit test jobs into batches. Each batch has the files of one module, and takes the position of its
  * first file in the list.
  */
-export function batched(jobs: readonly Job[]): readonly Job[] {
-  const groups: Job[][] = []
-  const open = new Map<string, Job[]>()
+export function batched(jobs: readonly RunnerJob[]): readonly RunnerJob[] {
+  const groups: RunnerJob[][] = []
+  const open = new Map<string, RunnerJob[]>()
   for (const job of jobs) {
     const key = job.step === 'unit' && canShare(job) ? moduleOf(job.name) : job.name
     const group = open.get(key) ?? []
@@ -39,12 +39,12 @@ export function batched(jobs: readonly Job[]): readonly Job[] {
     .filter(isDefined)
 }
 
-function canShare({ name, step }: Job): boolean {
+function canShare({ name, step }: RunnerJob): boolean {
   const isUnitTest = name.endsWith('.test.ts') && (step === 'unit' || step === 'slow')
   return isUnitTest && !needsOwnProcess.test(readFileSync(name, 'utf8'))
 }
 
-function batchOf(first: Job, more: readonly Job[]): Job {
+function batchOf(first: RunnerJob, more: readonly RunnerJob[]): RunnerJob {
   return {
     ...first,
     name: more.length === 0 ? first.name : `${first.name}+${more.length}`,

@@ -13,7 +13,7 @@ import { cpuSecondsOf, setDeadline } from './deadline.ts'
 /** On SIGALRM, tap reports what it was waiting for. It gets this long to do so. */
 const reportMs = 1000
 
-export interface Command {
+export interface RunnerCommand {
   readonly program: string
   readonly args: readonly string[]
   /** Added to this process's environment. */
@@ -32,7 +32,7 @@ export interface CommandExit {
 }
 
 /** @throws when the program cannot be started */
-export async function runCommand(command: Command): Promise<CommandExit> {
+export async function runProgram(command: RunnerCommand): Promise<CommandExit> {
   const { logPath, timeoutSeconds, signal } = command
   mkdirSync(dirname(logPath), { recursive: true })
   const log = openSync(logPath, 'w')

@@ -3,11 +3,11 @@ import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
 /** The stages of `tools/build.mjs`. */
-export type Stage = 'modules' | 'bundle' | 'package'
+export type BuildStage = 'modules' | 'bundle' | 'package'
 
 interface Module {
   readonly imports: readonly string[]
-  readonly stage: Stage
+  readonly stage: BuildStage
 }
 
 const modules = new Map<string, Module>()
@@ -30,7 +30,7 @@ export function isAffected(test: string, changed: readonly string[]): boolean {
 }
 
 /** How far the build must go before these files can run. */
-export function stageFor(paths: readonly string[]): Stage {
+export function stageFor(paths: readonly string[]): BuildStage {
   const stages = new Set([...dependenciesOf(paths)].map((path) => moduleAt(path).stage))
   return stages.has('package') ? 'package' : stages.has('bundle') ? 'bundle' : 'modules'
 }

@@ -1,16 +1,16 @@
 /** The jobs of `npm test`, `npm run test:full`, `npm run check` and `npm run nightly`. */
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { type LayerEntry, layers } from '../../harness/sim/layers/catalog.ts'
+import { type SimLayerEntry, simLayers } from '../../harness/sim/layers/catalog.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { hasProgram, missingPrograms } from '../../lib/platform/host/programs.ts'
 import { moduleNames, sourcePaths } from '../sources.ts'
 import { isAffected } from './imports.ts'
 import type { PoolJob } from './pool.ts'
 import { readTap } from './tap-output.ts'
-import { noTests, type Verdict } from './verdict.ts'
+import { noTests, type JobVerdict } from './verdict.ts'
 
-export interface Job extends PoolJob {
+export interface RunnerJob extends PoolJob {
   /** The name that `--only` selects. A step can have many jobs. */
   readonly step: string
   readonly name: string
@@ -21,7 +21,7 @@ export interface Job extends PoolJob {
   readonly env?: Readonly<Record<string, string>>
   readonly timeoutSeconds: number
   /** Parses the output. Without it, only the exit code counts. */
-  readonly read?: (output: string) => Verdict
+  readonly read?: (output: string) => JobVerdict
   /** Set if this machine cannot run the job. */
   readonly skipReason?: string | undefined
 }
@@ -50,7 +50,7 @@ const namespaceLane = {
 }
 
 /** `npm test`, which needs only Node. `times` multiplies the number of seeds and property test runs. */
-export function quickJobs(times: number): readonly Job[] {
+export function quickJobs(times: number): readonly RunnerJob[] {
   return [
     ...testFiles('smoke', machineLane).map((job) => ({ ...job, step: 'e2e' })),
     ...quickSimulations(times),
@@ -59,12 +59,12 @@ export function quickJobs(times: number): readonly Job[] {
 }
 
 /** What `npm run test:full` adds. */
-export function remainingJobs(times: number): readonly Job[] {
+export function remainingJobs(times: number): readonly RunnerJob[] {
   const slow = unitTests(times).filter(({ step }) => step === 'slow')
   return [...staticChecks(), ...realTests(), ...slow, ...remainingSimulations(times)]
 }
 
-function realTests(): readonly Job[] {
+function realTests(): readonly RunnerJob[] {
   const missing = missingForKernelTests()
   const skipReason = missing.length === 0 ? undefined : `needs ${missing.join(', ')}`
   return [...testFiles('kernel', { ...machineLane, skipReason }), ...testFiles('e2e', machineLane)].map(
@@ -78,7 +78,7 @@ function realTests(): readonly Job[] {
 }
 
 /** Static checks, and the unit tests of `npm test` that depend on a file with unpushed changes. */
-export function checkJobs(times: number): readonly Job[] {
+export function checkJobs(times: number): readonly RunnerJob[] {
   const changed = changedPaths()
   return [
     ...staticChecks(),
@@ -101,7 +101,7 @@ const independentTests =
 const longTests = /\/(controller-test|planted|progress\/matrix)\.nightly\./
 
 /** The machine lane takes longest, and other jobs fill the remaining cores. */
-export function nightlyJobs(times: number): readonly Job[] {
+export function nightlyJobs(times: number): readonly RunnerJob[] {
   const files = testFiles('nightly', { cores: 1, timeoutSeconds: 7200 })
   const quiet = files.filter(({ name }) => quietTests.test(name))
   const independent = files.filter(({ name }) => independentTests.test(name))
@@ -120,8 +120,8 @@ export function nightlyJobs(times: number): readonly Job[] {
   ]
 }
 
-function staticChecks(): readonly Job[] {
-  const check = (step: string, ...args: readonly string[]): Job => {
+function staticChecks(): readonly RunnerJob[] {
+  const check = (step: string, ...args: readonly string[]): RunnerJob => {
     return { step, name: step, args, cores: 1, timeoutSeconds: 400 }
   }
   return [
@@ -139,30 +139,30 @@ function staticChecks(): readonly Job[] {
   ]
 }
 
-function readModuleCount(output: string): Verdict {
+function readModuleCount(output: string): JobVerdict {
   const modules = Number(/(\d+) modules/.exec(output)?.[1] ?? 0)
   return { ...noTests, failure: modules < 50 ? `only ${modules} modules were checked` : undefined }
 }
 
-function unitTests(times: number): readonly Job[] {
+function unitTests(times: number): readonly RunnerJob[] {
   const limits = { cores: 1, timeoutSeconds: 300 * times }
   const slow = testFiles('slow', limits).map((job) => (idleTests.has(job.name) ? { ...job, cores: 0 } : job))
   return [...testFiles('unit', limits), ...slow]
 }
 
 /** How many of a layer's seeds `npm test` runs. Layers with few test seeds have expensive ones. */
-function quickSeedsOf({ name, testSeeds }: LayerEntry): number {
+function quickSeedsOf({ name, testSeeds }: SimLayerEntry): number {
   if (slowLayers.has(name)) return 0
   return testSeeds < 30 ? 1 : 5
 }
 
 /** Layers share a process, because a first seed costs several times as much as a later one. */
-function quickSimulations(times: number): readonly Job[] {
-  return [...new Set(layers.map(quickSeedsOf))]
+function quickSimulations(times: number): readonly RunnerJob[] {
+  return [...new Set(simLayers.map(quickSeedsOf))]
     .filter((count) => count > 0)
     .map((count) => {
       // The last seed is repeated in a second process, so the cheapest layer comes last.
-      const names = layers
+      const names = simLayers
         .filter((layer) => quickSeedsOf(layer) === count)
         .map(({ name }) => name)
         .reverse()
@@ -172,8 +172,8 @@ function quickSimulations(times: number): readonly Job[] {
 }
 
 /** Each layer has a job with at least one seed, which checks that the layer is deterministic. */
-function remainingSimulations(times: number): readonly Job[] {
-  return layers.map((layer) => {
+function remainingSimulations(times: number): readonly RunnerJob[] {
+  return simLayers.map((layer) => {
     const last = layer.testSeeds * times
     const first = Math.min(quickSeedsOf(layer) * times + 1, last)
     const flags = ['--layer', layer.name, '--base', String(first), '--seeds', String(last - first + 1)]
@@ -181,8 +181,8 @@ function remainingSimulations(times: number): readonly Job[] {
   })
 }
 
-function simulation(name: string, timeoutSeconds: number, ...flags: readonly string[]): Job {
-  const read = (output: string): Verdict => {
+function simulation(name: string, timeoutSeconds: number, ...flags: readonly string[]): RunnerJob {
+  const read = (output: string): JobVerdict => {
     const [passed = 0, seeds = 0] = /(\d+) of (\d+) seeds held/.exec(output)?.slice(1).map(Number) ?? []
     const failure = passed > 0 ? undefined : 'no seed passed'
     return { passed, failed: seeds - passed, skipped: [], failure }
@@ -200,8 +200,8 @@ function simulation(name: string, timeoutSeconds: number, ...flags: readonly str
 /** One job per test file. The kind is part of the file name and defaults to `unit`. */
 function testFiles(
   kind: 'unit' | 'slow' | 'smoke' | 'kernel' | 'e2e' | 'nightly',
-  limits: Pick<Job, 'cores' | 'lane' | 'timeoutSeconds' | 'skipReason'>,
-): readonly Job[] {
+  limits: Pick<RunnerJob, 'cores' | 'lane' | 'timeoutSeconds' | 'skipReason'>,
+): readonly RunnerJob[] {
   const kindOf = (path: string): string =>
     /\.(slow|smoke|kernel|e2e|nightly)\.test\.ts$/.exec(path)?.[1] ?? 'unit'
   const paths = sourcePaths().filter((path) => path.endsWith('.test.ts') && kindOf(path) === kind)

@@ -2,11 +2,11 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import type { Verdict } from './verdict.ts'
+import type { JobVerdict } from './verdict.ts'
 
 export const resultsPath = '.tap/nightly.json'
 
-interface NightlyResult extends Pick<Verdict, 'passed' | 'failed' | 'skipped'> {
+interface NightlyResult extends Pick<JobVerdict, 'passed' | 'failed' | 'skipped'> {
   /** Absent if the code differed from the last commit. */
   readonly commit?: string | undefined
   readonly times: number
@@ -39,7 +39,7 @@ export class NightlyResults {
     return result.failed + result.skipped.length === 0 && this.#hasCodeOf(result.commit)
   }
 
-  record(name: string, { passed, failed, skipped }: Verdict, seconds: number): void {
+  record(name: string, { passed, failed, skipped }: JobVerdict, seconds: number): void {
     const run = { commit: this.#commit, times: this.#times, endedAt: new Date().toISOString() }
     this.#byName[name] = { passed, failed, skipped, seconds: Math.round(seconds), ...run }
     const path = join(this.#root, resultsPath)

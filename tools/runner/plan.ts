@@ -1,10 +1,10 @@
 /** Turns the test runner's command line into a list of jobs. */
 import { parseArgs } from 'node:util'
-import { checkJobs, type Job, nightlyJobs, quickJobs, remainingJobs } from './jobs.ts'
+import { checkJobs, type RunnerJob, nightlyJobs, quickJobs, remainingJobs } from './jobs.ts'
 import { NightlyResults } from './nightly-results.ts'
 
-export interface Plan {
-  readonly jobs: readonly Job[]
+export interface RunnerPlan {
+  readonly jobs: readonly RunnerJob[]
   /** Multiplies the number of simulation seeds and property test runs. */
   readonly times: number
   /** A regular expression that selects top-level tests by name. */
@@ -18,7 +18,7 @@ export interface Plan {
 }
 
 /** @throws if the arguments are invalid or select nothing */
-export function readPlan(args: string[], env: NodeJS.ProcessEnv): Plan {
+export function readPlan(args: string[], env: NodeJS.ProcessEnv): RunnerPlan {
   const { values, positionals } = parseArgs({
     args,
     allowPositionals: true,
@@ -38,7 +38,7 @@ export function readPlan(args: string[], env: NodeJS.ProcessEnv): Plan {
   const times = Number(values.times ?? (values.nightly ? 10 : 1))
   if (!Number.isInteger(times) || times < 1)
     throw new Error(`--times must be a positive integer, got "${values.times}"`)
-  const candidates = (): readonly Job[] => {
+  const candidates = (): readonly RunnerJob[] => {
     if (values.nightly) return nightlyJobs(times)
     if (values.remainder) return remainingJobs(times)
     if (values.check && positionals.length === 0) return checkJobs(times)
@@ -51,7 +51,7 @@ export function readPlan(args: string[], env: NodeJS.ProcessEnv): Plan {
   const unknown = only.filter((step) => !steps.includes(step))
   if (unknown.length > 0)
     throw new Error(`unknown step ${unknown.join(', ')}; the steps are ${steps.join(', ')}`)
-  const isNamed = (job: Job): boolean => positionals.some((part) => job.name.includes(part))
+  const isNamed = (job: RunnerJob): boolean => positionals.some((part) => job.name.includes(part))
   const jobs = all.filter((job) => only.includes(job.step) && (positionals.length === 0 || isNamed(job)))
   if (jobs.length === 0) throw new Error(`no test file's path contains ${positionals.join(' or ')}`)
   const results = values.nightly && values.grep === undefined ? new NightlyResults('.', times) : undefined

@@ -1,10 +1,10 @@
 import { spawnSync } from 'node:child_process'
 import { relative } from 'node:path'
 import t from 'tap'
-import { layers } from '../../harness/sim/layers/catalog.ts'
+import { simLayers } from '../../harness/sim/layers/catalog.ts'
 import { sourcePaths } from '../sources.ts'
 import { batched } from './batching.ts'
-import { runCommand } from './command.ts'
+import { runProgram } from './command.ts'
 import { isAffected, stageFor } from './imports.ts'
 import { readPlan } from './plan.ts'
 import { runPool } from './pool.ts'
@@ -13,7 +13,7 @@ import { failUnexpectedSkips, formatCounts, isEmptyRun, noTests } from './verdic
 
 t.test('a command finishes even if a descendant keeps its output open', async (t) => {
   const args = ['-c', 'sleep 3600 & echo done']
-  const outcome = await runCommand({
+  const outcome = await runProgram({
     program: 'sh',
     args,
     timeoutSeconds: 3600,
@@ -24,7 +24,7 @@ t.test('a command finishes even if a descendant keeps its output open', async (t
 
 t.test('a command that ignores SIGTERM is killed at its deadline', async (t) => {
   const args = ['-c', 'trap "" TERM ALRM; sleep 3600']
-  const outcome = await runCommand({
+  const outcome = await runProgram({
     program: 'sh',
     args,
     timeoutSeconds: 0.2,
@@ -147,7 +147,7 @@ t.test('npm test and its remainder together run every test file and seed', async
     })
   t.equal(
     new Set(seeds).size,
-    layers.reduce((sum, { testSeeds }) => sum + testSeeds, 0),
+    simLayers.reduce((sum, { testSeeds }) => sum + testSeeds, 0),
   )
 })
 

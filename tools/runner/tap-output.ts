@@ -1,5 +1,5 @@
 /** Parses the TAP output of one test file. */
-import type { Verdict } from './verdict.ts'
+import type { JobVerdict } from './verdict.ts'
 
 interface OpenTest {
   readonly indent: string
@@ -12,7 +12,7 @@ interface OpenTest {
  * Counts tests, not assertions. A test with subtests is counted as its subtests, and a test that skips any
  * part counts as skipped. A file fails if it asserts nothing or exits before its summary.
  */
-export function readTap(output: string): Verdict {
+export function readTap(output: string): JobVerdict {
   const counts = countTests(output)
   const totals = /^# \{ (total: .*) \}$/m.exec(output)?.[1]
   if (totals === undefined) return { ...counts, failure: 'exited before printing its summary' }
@@ -21,7 +21,7 @@ export function readTap(output: string): Verdict {
   return { ...counts, failure: isEmpty ? 'contains no test' : undefined }
 }
 
-function countTests(output: string): Omit<Verdict, 'failure'> {
+function countTests(output: string): Omit<JobVerdict, 'failure'> {
   const counts = { passed: 0, failed: 0 }
   const skipped: string[] = []
   const open: OpenTest[] = []

@@ -1,7 +1,7 @@
 /** Cluster DNS flags. They are separate from `dns.ts` so that parsing them does not load the DNS server. */
 import { type Command, InvalidArgumentError } from 'commander'
 import { parseIpAddress } from '../../../lib/api/meta/ip-address.ts'
-import { isLoopback } from '../../../lib/platform/host/resolver-file.ts'
+import { isLoopbackAddress } from '../../../lib/platform/host/resolver-file.ts'
 import type { Address } from '../../../lib/platform/network.ts'
 import { parseAddress } from '../../../lib/component/component-flags.ts'
 
@@ -65,7 +65,7 @@ export function parseUpstreams(text: string): readonly Address[] {
  */
 export function parseUpstreamsOfNodes(text: string): readonly Address[] {
   const servers = parseUpstreams(text)
-  const unreachable = servers.find(({ host }) => isLoopback(host) && host !== '127.0.0.1')
+  const unreachable = servers.find(({ host }) => isLoopbackAddress(host) && host !== '127.0.0.1')
   if (unreachable === undefined) return servers
   throw new InvalidArgumentError(
     `nodes cannot reach ${unreachable.host} on this machine; let the server listen on 127.0.0.1, or omit the flag if /etc/resolv.conf names it.`,

@@ -3,7 +3,7 @@ import type { EndpointSlice, Service, Unsaved } from '../../../lib/api/persisted
 import { persisted } from '../../../lib/api/testing/persisted-meta.ts'
 import type { Endpoint, ServiceSpec } from '../../../lib/api/types.ts'
 
-export function serviceOf(name: string, spec: Partial<ServiceSpec>, namespace = 'default'): Service {
+export function dnsTestService(name: string, spec: Partial<ServiceSpec>, namespace = 'default'): Service {
   const clusterIPs = spec.clusterIP === undefined ? undefined : [spec.clusterIP]
   return persisted<Unsaved<Service>>({
     apiVersion: 'v1',
@@ -13,7 +13,7 @@ export function serviceOf(name: string, spec: Partial<ServiceSpec>, namespace = 
   })
 }
 
-export function sliceOf(
+export function dnsTestSlice(
   service: string,
   endpoints: readonly (Partial<Endpoint> & { readonly ip: string })[],
   namespace = 'default',

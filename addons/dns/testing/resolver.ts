@@ -86,7 +86,7 @@ function optOf(udpPayloadSize: number): Answer {
 }
 
 /** Serves `answers` and counts queries. Other names are NXDOMAIN, for 5 s. */
-export async function startUpstream(
+export async function startUpstreamResolver(
   network: Network,
   address: Address,
   answers: Readonly<Record<string, readonly Answer[]>>,

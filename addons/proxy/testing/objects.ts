@@ -3,7 +3,7 @@ import type { EndpointSlice, Service, Unsaved } from '../../../lib/api/persisted
 import { persisted } from '../../../lib/api/testing/persisted-meta.ts'
 import type { Endpoint, ServiceSpec } from '../../../lib/api/types.ts'
 
-export interface ServiceShape {
+export interface ServiceFixtureOptions {
   readonly name: string
   readonly clusterIP?: string
   readonly port?: number
@@ -13,7 +13,7 @@ export interface ServiceShape {
   readonly spec?: Partial<ServiceSpec>
 }
 
-export function serviceOf(shape: ServiceShape): Service {
+export function proxyTestService(shape: ServiceFixtureOptions): Service {
   const { name, clusterIP = '10.96.0.10', port = 80, nodePort, protocol = 'TCP', labels } = shape
   return persisted<Unsaved<Service>>({
     apiVersion: 'v1',
@@ -37,7 +37,7 @@ export interface EndpointShape {
   readonly zones?: readonly string[]
 }
 
-export function sliceOf(
+export function proxyTestSlice(
   service: string,
   endpoints: readonly EndpointShape[],
   options: { readonly port?: number; readonly protocol?: string; readonly name?: string } = {},

@@ -7,7 +7,7 @@
 import type { Kind, KubeObject } from '../../../lib/api/kind.ts'
 import type { JsonObject } from '../../../lib/api/meta/json.ts'
 import type { User } from '../../authn/user.ts'
-import type { Attributes, Operation } from '../plugin.ts'
+import type { Attributes, AdmissionOperation } from '../plugin.ts'
 
 interface GroupVersionKind {
   readonly group: string
@@ -30,13 +30,13 @@ export interface AdmissionRequest {
   readonly requestSubResource?: string
   readonly name?: string
   readonly namespace?: string
-  readonly operation: Operation
+  readonly operation: AdmissionOperation
   readonly userInfo: JsonObject
   readonly dryRun: boolean
   readonly options: JsonObject | null
 }
 
-const optionsKinds: Readonly<Partial<Record<Operation, string>>> = {
+const optionsKinds: Readonly<Partial<Record<AdmissionOperation, string>>> = {
   CREATE: 'CreateOptions',
   UPDATE: 'UpdateOptions',
   DELETE: 'DeleteOptions',

@@ -10,7 +10,7 @@ import { CostMeter } from '../../../lib/api/cel/runtime-cost.ts'
 import type { Variables } from '../../../lib/api/cel/evaluator.ts'
 import { authorizerValue } from '../../../lib/api/cel/library/authorizer.ts'
 import { costPerObjectMax } from '../../../lib/api/cel/program.ts'
-import type { Program } from '../../../lib/api/cel/program.ts'
+import type { CelProgram } from '../../../lib/api/cel/program.ts'
 import { fromJson } from '../../../lib/api/cel/values.ts'
 import type { CelValue } from '../../../lib/api/cel/values.ts'
 import type { CostListener, Kind } from '../../../lib/api/kind.ts'
@@ -20,7 +20,7 @@ import type { AuthorizationCache } from './authorization-cache.ts'
 
 export interface CompiledCondition {
   readonly name: string
-  readonly program: Program
+  readonly program: CelProgram
 }
 
 export type Matching =

@@ -8,7 +8,7 @@ import type { KubeObject } from '../../../lib/api/kind.ts'
 import { anyKind } from '../../../lib/api/meta/kind-definition.ts'
 import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
 import type { LabelSelector } from '../../../lib/api/types.ts'
-import { findObject, type Lookup } from '../lookup.ts'
+import { lookUpObject, type Lookup } from '../lookup.ts'
 import type { Attributes } from '../plugin.ts'
 
 const namespaceKind = anyKind(namespaces)
@@ -32,12 +32,15 @@ export function matchesObjects(
 }
 
 /** Returns the object's Namespace, or the object itself if it is a Namespace. */
-export async function namespaceOf(lookup: Lookup, attributes: Attributes): Promise<KubeObject | undefined> {
+export async function requestNamespaceOf(
+  lookup: Lookup,
+  attributes: Attributes,
+): Promise<KubeObject | undefined> {
   const { kind, namespace, name, operation, object, oldObject } = attributes
-  if (kind.namespaced) return await findObject(lookup, namespaceKind, '', namespace)
+  if (kind.namespaced) return await lookUpObject(lookup, namespaceKind, '', namespace)
   if (kind.group !== '' || kind.resource !== 'namespaces') return undefined
   if (operation !== 'DELETE' && attributes.subresource === '' && object !== undefined) return object
-  return oldObject ?? (await findObject(lookup, namespaceKind, '', name))
+  return oldObject ?? (await lookUpObject(lookup, namespaceKind, '', name))
 }
 
 /** Cluster-scoped objects other than Namespaces always match. */
@@ -49,6 +52,6 @@ export async function matchesNamespace(
   if (isEmpty(selector)) return true
   const { kind } = attributes
   if (!kind.namespaced && (kind.group !== '' || kind.resource !== 'namespaces')) return true
-  const namespace = await namespaceOf(lookup, attributes)
+  const namespace = await requestNamespaceOf(lookup, attributes)
   return matchesLabels(labelSelectorFrom(selector), namespace?.metadata.labels ?? {})
 }

@@ -14,7 +14,7 @@ import type {
   SecurityContext,
 } from '../../../lib/api/types.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
-import type { Level, LevelVersion } from './policy.ts'
+import type { PodSecurityLevel, LevelVersion } from './policy.ts'
 
 /** A pod or a pod template. */
 export interface PodLike {
@@ -22,13 +22,13 @@ export interface PodLike {
   readonly spec: PodSpec
 }
 
-export interface Violation {
+export interface PodSecurityViolation {
   readonly reason: string
   readonly detail: string
 }
 
 interface Control {
-  readonly check: (pod: PodLike, minor: number) => Violation | undefined
+  readonly check: (pod: PodLike, minor: number) => PodSecurityViolation | undefined
   /** The minor version that introduced the control. */
   readonly since?: number
   /** A weaker baseline control that this one supersedes. */
@@ -90,7 +90,7 @@ function valuesOf(
 
 const profileTypes = ['RuntimeDefault', 'Localhost']
 
-function appArmor(pod: PodLike): Violation | undefined {
+function appArmor(pod: PodLike): PodSecurityViolation | undefined {
   const isBad = (type: string | undefined): boolean => type !== undefined && !profileTypes.includes(type)
   const annotations = Object.entries(pod.metadata?.annotations ?? {})
     .filter(([key]) => key.startsWith('container.apparmor.security.beta.kubernetes.io/'))
@@ -124,18 +124,18 @@ function addedCapabilities(pod: PodLike, isAllowed: (name: string) => boolean): 
   return `${named(bad)} must not include ${quoted(distinct(bad.flatMap(added)))} in securityContext.capabilities.add`
 }
 
-function baselineCapabilities(pod: PodLike): Violation | undefined {
+function baselineCapabilities(pod: PodLike): PodSecurityViolation | undefined {
   const detail = addedCapabilities(pod, (name) => defaultCapabilities.has(name))
   return detail === undefined ? undefined : { reason: 'non-default capabilities', detail }
 }
 
-function hostNamespaces({ spec }: PodLike): Violation | undefined {
+function hostNamespaces({ spec }: PodLike): PodSecurityViolation | undefined {
   const used = (['hostIPC', 'hostNetwork', 'hostPID'] as const).filter((name) => spec[name] === true)
   if (used.length === 0) return undefined
   return { reason: 'host namespaces', detail: used.map((name) => `${name}=true`).join(', ') }
 }
 
-function hostPaths({ spec }: PodLike): Violation | undefined {
+function hostPaths({ spec }: PodLike): PodSecurityViolation | undefined {
   const names = (spec.volumes ?? []).filter(({ hostPath }) => hostPath !== undefined).map(({ name }) => name)
   if (names.length === 0) return undefined
   return {
@@ -144,7 +144,7 @@ function hostPaths({ spec }: PodLike): Violation | undefined {
   }
 }
 
-function hostPorts(pod: PodLike): Violation | undefined {
+function hostPorts(pod: PodLike): PodSecurityViolation | undefined {
   const portsOf = ({ ports }: AnyContainer): readonly string[] =>
     (ports ?? []).filter(({ hostPort = 0 }) => hostPort !== 0).map(({ hostPort = 0 }) => String(hostPort))
   const bad = containersOf(pod).filter((container) => portsOf(container).length > 0)
@@ -155,13 +155,13 @@ function hostPorts(pod: PodLike): Violation | undefined {
   return { reason: 'hostPort', detail }
 }
 
-function privileged(pod: PodLike): Violation | undefined {
+function privileged(pod: PodLike): PodSecurityViolation | undefined {
   const bad = containersOf(pod).filter(({ securityContext }) => securityContext?.privileged === true)
   if (bad.length === 0) return undefined
   return { reason: 'privileged', detail: `${named(bad)} must not set securityContext.privileged=true` }
 }
 
-function procMount(pod: PodLike): Violation | undefined {
+function procMount(pod: PodLike): PodSecurityViolation | undefined {
   const mountOf = ({ securityContext }: AnyContainer): string => securityContext?.procMount ?? 'Default'
   const bad = containersOf(pod).filter((container) => mountOf(container) !== 'Default')
   if (bad.length === 0) return undefined
@@ -171,7 +171,7 @@ function procMount(pod: PodLike): Violation | undefined {
 
 const seLinuxTypes = ['', 'container_t', 'container_init_t', 'container_kvm_t']
 
-function seLinux(pod: PodLike, minor: number): Violation | undefined {
+function seLinux(pod: PodLike, minor: number): PodSecurityViolation | undefined {
   const allowed = minor >= 31 ? [...seLinuxTypes, 'container_engine_t'] : seLinuxTypes
   const isBadType = (type: string | undefined): boolean => !allowed.includes(type ?? '')
   const by = setters(pod, ({ seLinuxOptions: options }) => {
@@ -191,7 +191,7 @@ function seLinux(pod: PodLike, minor: number): Violation | undefined {
   return { reason: 'seLinuxOptions', detail }
 }
 
-function badSeccomp(pod: PodLike): Violation | undefined {
+function badSeccomp(pod: PodLike): PodSecurityViolation | undefined {
   const isBad = (type: string | undefined): boolean => type !== undefined && !profileTypes.includes(type)
   const by = setters(pod, ({ seccompProfile }) => isBad(seccompProfile?.type))
   if (by === undefined) return undefined
@@ -216,13 +216,13 @@ const safeSysctls = new Map([
   ['net.ipv4.tcp_wmem', 32],
 ])
 
-function sysctls({ spec }: PodLike, minor: number): Violation | undefined {
+function sysctls({ spec }: PodLike, minor: number): PodSecurityViolation | undefined {
   const names = (spec.securityContext?.sysctls ?? []).map(({ name }) => name)
   const unsafe = names.filter((name) => minor < (safeSysctls.get(name) ?? Infinity))
   return unsafe.length === 0 ? undefined : { reason: 'forbidden sysctls', detail: unsafe.join(', ') }
 }
 
-function windowsHostProcess(pod: PodLike): Violation | undefined {
+function windowsHostProcess(pod: PodLike): PodSecurityViolation | undefined {
   const by = setters(pod, ({ windowsOptions }) => windowsOptions?.hostProcess === true)
   if (by === undefined) return undefined
   return {
@@ -235,7 +235,7 @@ function windowsHostProcess(pod: PodLike): Violation | undefined {
  * Forbids `host` in probes and hooks, with which a pod could make the kubelet send requests to any address
  * that the node can reach.
  */
-function probeHosts(pod: PodLike): Violation | undefined {
+function probeHosts(pod: PodLike): PodSecurityViolation | undefined {
   const hostsOf = ({ livenessProbe, readinessProbe, startupProbe, lifecycle }: AnyContainer) =>
     [livenessProbe, readinessProbe, startupProbe, lifecycle?.postStart, lifecycle?.preStop]
       .flatMap((handler) => [handler?.httpGet?.host ?? '', handler?.tcpSocket?.host ?? ''])
@@ -278,7 +278,7 @@ function unlessWindows(check: Control['check']): Control['check'] {
   return (pod, minor) => (minor >= 25 && pod.spec.os?.name === 'windows' ? undefined : check(pod, minor))
 }
 
-function privilegeEscalation(pod: PodLike): Violation | undefined {
+function privilegeEscalation(pod: PodLike): PodSecurityViolation | undefined {
   const bad = containersOf(pod).filter(
     ({ securityContext }) => securityContext?.allowPrivilegeEscalation !== false,
   )
@@ -287,7 +287,7 @@ function privilegeEscalation(pod: PodLike): Violation | undefined {
   return { reason: 'allowPrivilegeEscalation != false', detail }
 }
 
-function restrictedCapabilities(pod: PodLike): Violation | undefined {
+function restrictedCapabilities(pod: PodLike): PodSecurityViolation | undefined {
   const keeping = containersOf(pod).filter(
     ({ securityContext }) => !(securityContext?.capabilities?.drop ?? []).includes('ALL'),
   )
@@ -311,7 +311,7 @@ const allowedVolumes = new Set([
   'secret',
 ])
 
-function restrictedVolumes({ spec }: PodLike): Violation | undefined {
+function restrictedVolumes({ spec }: PodLike): PodSecurityViolation | undefined {
   const bad = (spec.volumes ?? [])
     .map(({ name, ...sources }) => {
       const types = Object.entries(sources)
@@ -347,7 +347,7 @@ function containersMissing(
   return found.length === 0 ? undefined : `pod or ${named(found)}`
 }
 
-function nonRoot(pod: PodLike): Violation | undefined {
+function nonRoot(pod: PodLike): PodSecurityViolation | undefined {
   const reason = 'runAsNonRoot != true'
   const by = setters(pod, ({ runAsNonRoot }) => runAsNonRoot === false)
   if (by !== undefined) return { reason, detail: `${by} must not set securityContext.runAsNonRoot=false` }
@@ -357,12 +357,12 @@ function nonRoot(pod: PodLike): Violation | undefined {
     : { reason, detail: `${open} must set securityContext.runAsNonRoot=true` }
 }
 
-function rootUser(pod: PodLike): Violation | undefined {
+function rootUser(pod: PodLike): PodSecurityViolation | undefined {
   const by = setters(pod, ({ runAsUser }) => runAsUser === 0)
   return by === undefined ? undefined : { reason: 'runAsUser=0', detail: `${by} must not set runAsUser=0` }
 }
 
-function seccomp(pod: PodLike): Violation | undefined {
+function seccomp(pod: PodLike): PodSecurityViolation | undefined {
   const bad = badSeccomp(pod)
   if (bad !== undefined) return bad
   const open = containersMissing(pod, ({ seccompProfile }) => seccompProfile !== undefined)
@@ -381,7 +381,7 @@ const restricted: readonly Control[] = [
   { check: unlessWindows(seccomp), since: 19, replaces: badSeccomp },
 ]
 
-const controls: Readonly<Record<Level, readonly Control[]>> = {
+const controls: Readonly<Record<PodSecurityLevel, readonly Control[]>> = {
   privileged: [],
   baseline,
   restricted: [...baseline, ...restricted],
@@ -391,7 +391,7 @@ export function violationsOf(
   pod: PodLike,
   { level, version }: LevelVersion,
   latestMinor: number,
-): readonly Violation[] {
+): readonly PodSecurityViolation[] {
   const minor =
     version === 'latest' ? latestMinor : Math.min(latestMinor, Number(version.slice('v1.'.length)))
   const inForce = controls[level].filter(({ since = 0 }) => since <= minor)
@@ -402,6 +402,6 @@ export function violationsOf(
 }
 
 /** Formats violations as `host namespaces (hostPID=true), privileged (…)`. */
-export function violationText(violations: readonly Violation[]): string {
+export function violationText(violations: readonly PodSecurityViolation[]): string {
   return violations.map(({ reason, detail }) => `${reason} (${detail})`).join(', ')
 }

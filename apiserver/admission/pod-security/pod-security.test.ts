@@ -2,9 +2,9 @@
 import t from 'tap'
 import type { PodSpec } from '../../../lib/api/types.ts'
 import { trusted } from '../../../lib/api/meta/json.ts'
-import { type Reply, ServerWorld } from '../../server.fixture.ts'
+import { type TestResponse, ServerWorld } from '../../server.fixture.ts'
 import { violationsOf, violationText } from './checks.ts'
-import { type Level, policyOf } from './policy.ts'
+import { type PodSecurityLevel, podSecurityPolicyOf } from './policy.ts'
 
 const hardened = {
   allowPrivilegeEscalation: false,
@@ -14,7 +14,7 @@ const hardened = {
 }
 
 function text(
-  level: Level,
+  level: PodSecurityLevel,
   securityContext: object | undefined,
   spec: object = {},
   annotations = {},
@@ -85,7 +85,7 @@ void t.test('restricted adds controls and reports each violation once', async (t
 })
 
 void t.test('an invalid label is an error and never relaxes enforcement', async (t) => {
-  const { policy, problems } = policyOf({ 'pod-security.kubernetes.io/enforce': 'strict' })
+  const { policy, problems } = podSecurityPolicyOf({ 'pod-security.kubernetes.io/enforce': 'strict' })
   t.equal(policy.enforce.level, 'restricted')
   t.equal(policy.warn.level, 'privileged')
   t.equal(problems.length, 1)
@@ -95,7 +95,7 @@ void t.test(
   'rejects pods, warns about workloads, and lists violating pods when a level is raised',
   async (t) => {
     const world = await new ServerWorld(9n).start()
-    const namespace = (name: string, labels: object): Promise<Reply> =>
+    const namespace = (name: string, labels: object): Promise<TestResponse> =>
       world.call('POST', '/api/v1/namespaces', {
         apiVersion: 'v1',
         kind: 'Namespace',

@@ -14,10 +14,17 @@ import type { Named } from '../../../lib/api/persisted.ts'
 import type { Pod, PodSpec } from '../../../lib/api/types.ts'
 import type { Log } from '../../../lib/platform/log.ts'
 import { listObjectsOf, type Lookup } from '../lookup.ts'
-import { namespaceOf } from '../matching/selectors.ts'
+import { requestNamespaceOf } from '../matching/selectors.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from '../plugin.ts'
-import { type PodLike, type Violation, violationsOf, violationText } from './checks.ts'
-import { levels, type LevelVersion, type Policy, policyOf, policyText, privilegedPolicy } from './policy.ts'
+import { type PodLike, type PodSecurityViolation, violationsOf, violationText } from './checks.ts'
+import {
+  podSecurityLevels,
+  type LevelVersion,
+  type Policy,
+  podSecurityPolicyOf,
+  policyText,
+  privilegedPolicy,
+} from './policy.ts'
 
 /** The exemptions, and the default policy for unlabeled namespaces. */
 export interface PodSecurityConfig {
@@ -65,8 +72,8 @@ export function podSecurity(
       const subject = subjectOf(attributes, object)
       if (subject === undefined || isExempt(attributes)) return
       if ((exemptions.runtimeClasses ?? []).includes(subject.spec.runtimeClassName ?? '')) return
-      const namespace = await namespaceOf(parts, attributes)
-      const { policy } = policyOf(namespace?.metadata.labels ?? {}, defaults)
+      const namespace = await requestNamespaceOf(parts, attributes)
+      const { policy } = podSecurityPolicyOf(namespace?.metadata.labels ?? {}, defaults)
       validatePod(parts, attributes, subject, policy)
     },
   }
@@ -116,7 +123,7 @@ function validatePod(
       )
     }
   }
-  const wouldViolate = (policy: LevelVersion, found: readonly Violation[]): string =>
+  const wouldViolate = (policy: LevelVersion, found: readonly PodSecurityViolation[]): string =>
     `would violate PodSecurity ${JSON.stringify(policyText(policy))}: ${violationText(found)}`
   const warned = violationsOf(subject, warn, features.minor)
   if (warned.length > 0) warnings?.push(wouldViolate(warn, warned))
@@ -135,8 +142,8 @@ async function validateNamespace(
 ): Promise<void> {
   const { object, oldObject, subresource, name, warnings } = attributes
   if (subresource !== '') return
-  const next = policyOf(object?.metadata.labels ?? {}, defaults)
-  const before = policyOf(oldObject?.metadata.labels ?? {}, defaults)
+  const next = podSecurityPolicyOf(object?.metadata.labels ?? {}, defaults)
+  const before = podSecurityPolicyOf(oldObject?.metadata.labels ?? {}, defaults)
   const known = new Set(before.problems.map(({ key, value }) => `${key}=${value}`))
   const fresh = next.problems.filter(
     ({ key, value }) => oldObject === undefined || !known.has(`${key}=${value}`),
@@ -150,7 +157,8 @@ async function validateNamespace(
     throw invalid({ group: '', resource: 'Namespace' }, name, problems)
   }
   const { enforce } = next.policy
-  const isStricter = levels.indexOf(enforce.level) > levels.indexOf(before.policy.enforce.level)
+  const isStricter =
+    podSecurityLevels.indexOf(enforce.level) > podSecurityLevels.indexOf(before.policy.enforce.level)
   if (oldObject === undefined || !isStricter || isExempt) return
   const running = await listObjectsOf(parts, pods, name)
   warnings?.push(...namespaceWarnings(name, enforce, running, parts.features.minor))

@@ -9,18 +9,18 @@
  */
 import type { Labels } from '../../../lib/api/meta/selector.ts'
 
-export type Level = 'privileged' | 'baseline' | 'restricted'
-export type Mode = 'enforce' | 'audit' | 'warn'
+export type PodSecurityLevel = 'privileged' | 'baseline' | 'restricted'
+export type PodSecurityMode = 'enforce' | 'audit' | 'warn'
 
 export interface LevelVersion {
-  readonly level: Level
+  readonly level: PodSecurityLevel
   /** `latest` or `v1.33`. */
   readonly version: string
 }
 
-export type Policy = Readonly<Record<Mode, LevelVersion>>
+export type Policy = Readonly<Record<PodSecurityMode, LevelVersion>>
 
-export const levels = ['privileged', 'baseline', 'restricted'] as const
+export const podSecurityLevels = ['privileged', 'baseline', 'restricted'] as const
 const prefix = 'pod-security.kubernetes.io/'
 const privileged: LevelVersion = { level: 'privileged', version: 'latest' }
 
@@ -39,17 +39,17 @@ export function policyText({ level, version }: LevelVersion): string {
 }
 
 /** Returns a namespace's policy and any label errors. An invalid level is treated as restricted. */
-export function policyOf(
+export function podSecurityPolicyOf(
   labels: Labels,
   defaults: Policy = privilegedPolicy,
 ): { readonly policy: Policy; readonly problems: readonly LabelProblem[] } {
   const problems: LabelProblem[] = []
-  const read = (mode: Mode): LevelVersion => {
+  const read = (mode: PodSecurityMode): LevelVersion => {
     const levelKey = `${prefix}${mode}`
     const versionKey = `${prefix}${mode}-version`
     const levelText = labels[levelKey]
     const versionText = labels[versionKey]
-    const level = levels.find((each) => each === levelText)
+    const level = podSecurityLevels.find((each) => each === levelText)
     if (levelText !== undefined && level === undefined) {
       const message = 'must be one of privileged, baseline, restricted'
       problems.push({ key: levelKey, value: levelText, message })
@@ -73,7 +73,7 @@ export function policyOf(
   const followsEnforce =
     labels[`${prefix}enforce`] === enforce.level &&
     labels[`${prefix}warn`] === undefined &&
-    levels.indexOf(enforce.level) > levels.indexOf(warn.level)
+    podSecurityLevels.indexOf(enforce.level) > podSecurityLevels.indexOf(warn.level)
   const { version } = labels[`${prefix}warn-version`] === undefined ? enforce : warn
   return {
     policy: { enforce, audit, warn: followsEnforce ? { level: enforce.level, version } : warn },

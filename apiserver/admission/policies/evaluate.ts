@@ -12,7 +12,7 @@ import type {
 } from '../../../lib/api/admissionregistration/policy-program.ts'
 import { CelError, CostError } from '../../../lib/api/cel/errors.ts'
 import type { Variables } from '../../../lib/api/cel/evaluator.ts'
-import { costPerCallMax, costPerObjectMax, type Program } from '../../../lib/api/cel/program.ts'
+import { costPerCallMax, costPerObjectMax, type CelProgram } from '../../../lib/api/cel/program.ts'
 import { CostMeter } from '../../../lib/api/cel/runtime-cost.ts'
 import { CelMap, type CelValue, toJson } from '../../../lib/api/cel/values.ts'
 import type { CostListener } from '../../../lib/api/kind.ts'
@@ -47,7 +47,7 @@ class Budget {
 
   /** Returns the value or an error message. */
   evaluate(
-    program: Program,
+    program: CelProgram,
     variables: Variables,
   ): { readonly value: CelValue } | { readonly failure: string } {
     if (this.#left <= 0) return { failure: outOfBudgetMessage }
@@ -89,7 +89,7 @@ function messageOf({ validation, message }: ValidationProgram, variables: Variab
 }
 
 /** Evaluates all validations and annotations of a policy. */
-export function evaluatePolicy(
+export function evaluateAdmissionPolicy(
   policy: PolicyProgram,
   given: Variables,
   onCost?: CostListener,
@@ -121,7 +121,7 @@ export function evaluatePolicy(
 /** Returns a mutation's patch as JSON. Each mutation has its own budget. @throws CelError */
 export function evaluateMutation(
   policy: PolicyPreamble,
-  program: Program,
+  program: CelProgram,
   given: Variables,
   onCost?: CostListener,
 ): unknown {

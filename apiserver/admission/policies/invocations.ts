@@ -26,7 +26,7 @@ import type { AuthorizationCache } from '../matching/authorization-cache.ts'
 import type { Equivalents } from '../matching/equivalents.ts'
 import { requestVariables } from '../matching/match-conditions.ts'
 import { matchedKind } from '../matching/rules.ts'
-import { matchesNamespace, matchesObjects, namespaceOf } from '../matching/selectors.ts'
+import { matchesNamespace, matchesObjects, requestNamespaceOf } from '../matching/selectors.ts'
 import type { Attributes } from '../plugin.ts'
 import { collectParameters, ParameterError } from './parameters.ts'
 import type { BoundPolicy } from './stored-policies.ts'
@@ -71,7 +71,7 @@ export async function* invocationsOf<B extends PolicyBinding, Compiled extends o
   const kind = await matchedBy(parts, policy.spec?.matchConstraints, attributes)
   if (kind === undefined) return
   if (typeof program === 'string') {
-    yield* failureOf(policy, undefined, `failed to configure policy: ${program}`, {
+    yield* policyFailureOf(policy, undefined, `failed to configure policy: ${program}`, {
       code: 'policy-misconfigured',
     })
     return
@@ -87,7 +87,7 @@ export async function* invocationsOf<B extends PolicyBinding, Compiled extends o
       for (const params of await collectParameters(parts, wanted)) yield { binding, program, kind, params }
     } catch (error) {
       if (!(error instanceof ParameterError)) throw error
-      yield* failureOf(
+      yield* policyFailureOf(
         policy,
         binding,
         `failed to configure binding: ${error.message}`,
@@ -98,7 +98,7 @@ export async function* invocationsOf<B extends PolicyBinding, Compiled extends o
 }
 
 /** Converts an error to a denial unless `failurePolicy` is Ignore. */
-export function failureOf(
+export function policyFailureOf(
   policy: Named<AdmissionPolicy>,
   binding: PolicyBinding | undefined,
   message: string,
@@ -120,7 +120,7 @@ export async function inputsOf(
   const { convert } = parts.equivalents
   const object = attributes.object && (await convert(attributes.object, attributes.kind, kind))
   const oldObject = attributes.oldObject && (await convert(attributes.oldObject, attributes.kind, kind))
-  const namespace = kind.namespaced ? await namespaceOf(parts, attributes) : undefined
+  const namespace = kind.namespaced ? await requestNamespaceOf(parts, attributes) : undefined
   const request = requestVariables({ ...attributes, object, oldObject }, kind, decisions)
   const own = new Map([
     ['params', fromJson(params)],

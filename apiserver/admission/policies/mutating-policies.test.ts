@@ -1,7 +1,7 @@
 /** Tests MutatingAdmissionPolicy through the API: mutations, ordering and failure handling. */
 import t from 'tap'
 import { resolveFeatures } from '../../../lib/api/features.ts'
-import { type Reply, ServerWorld } from '../../server.fixture.ts'
+import { type TestResponse, ServerWorld } from '../../server.fixture.ts'
 
 const group = '/apis/admissionregistration.k8s.io/v1'
 const core = '/api/v1/namespaces/default'
@@ -36,7 +36,7 @@ async function bind(world: ServerWorld, name: string, spec: object, binding: obj
   await world.world.run(100)
 }
 
-function createPod(world: ServerWorld, name = 'web'): Promise<Reply> {
+function createPod(world: ServerWorld, name = 'web'): Promise<TestResponse> {
   return world.call('POST', `${core}/pods`, {
     metadata: { name, labels: { app: 'web' } },
     spec: { containers: [{ name: 'web', image: 'web:1' }] },

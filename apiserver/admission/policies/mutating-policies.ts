@@ -38,7 +38,7 @@ import { runMutators, type Mutator } from '../reinvocation.ts'
 import { evaluateMutation } from './evaluate.ts'
 import {
   denial,
-  failureOf,
+  policyFailureOf,
   inputsOf,
   invocationsOf,
   type PolicyInvocation,
@@ -84,7 +84,7 @@ async function invoke(
 ): Promise<KubeObject | undefined> {
   const { policy, binding, program, kind } = invocation
   const fail = (message: string): void => {
-    const [failure] = failureOf(policy, binding, message, { code: 'expression-failed' })
+    const [failure] = policyFailureOf(policy, binding, message, { code: 'expression-failed' })
     if (failure) throw denial(attributes, 'mutating', failure)
     parts.log.warn('mutating policy failed, failing open', { policy: policy.metadata.name, message })
   }

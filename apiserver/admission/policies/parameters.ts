@@ -8,7 +8,7 @@ import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector
 import type { ParamKind, ParamRef } from '../../../lib/api/types.ts'
 import type { KindRegistry } from '../../kind-registry.ts'
 import { fromStorage, prepare, readStored } from '../../registry/conversion.ts'
-import { collectionPrefix, objectKey } from '../../storage/keys.ts'
+import { collectionPrefix, storageKeyOf } from '../../storage/keys.ts'
 import type { Lookup } from '../lookup.ts'
 
 const loadWaitMs = 1_000
@@ -60,7 +60,7 @@ async function find(
   const cacher = await lookup.cachers.stale(kind, loadWaitMs)
   const { name = '', selector } = paramRef
   if (name !== '') {
-    const key = objectKey(kind, namespace, name)
+    const key = storageKeyOf(kind, namespace, name)
     // A recently created object may not be cached yet.
     const stored = cacher.get(key) ?? (await lookup.storage.get(key))
     return stored === undefined ? [] : [await readStored(kind, stored)]

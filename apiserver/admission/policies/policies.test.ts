@@ -1,8 +1,8 @@
 /** Tests ValidatingAdmissionPolicy through the API. */
 import t from 'tap'
 import { certificateRequest } from '../../../lib/api/testing/certificate-requests.ts'
-import { definitionOf } from '../../custom-resources/definitions.fixture.ts'
-import { type Reply, ServerWorld } from '../../server.fixture.ts'
+import { testDefinition } from '../../custom-resources/definitions.fixture.ts'
+import { type TestResponse, ServerWorld } from '../../server.fixture.ts'
 
 const core = '/api/v1/namespaces/default'
 const group = '/apis/admissionregistration.k8s.io/v1'
@@ -18,7 +18,12 @@ async function started(): Promise<ServerWorld> {
   return await new ServerWorld(5n).start()
 }
 
-async function policy(world: ServerWorld, name: string, spec: object, binding: object = {}): Promise<Reply> {
+async function policy(
+  world: ServerWorld,
+  name: string,
+  spec: object,
+  binding: object = {},
+): Promise<TestResponse> {
   const apiVersion = 'admissionregistration.k8s.io/v1'
   const made = await world.call('POST', `${group}/validatingadmissionpolicies`, {
     apiVersion,
@@ -42,7 +47,7 @@ async function deploy(
   replicas: number,
   labels: object = {},
   resourceVersion?: string,
-): Promise<Reply> {
+): Promise<TestResponse> {
   const template = { metadata: { labels: { a: 'b' } }, spec: { containers: [{ name: 'c', image: 'x' }] } }
   return await world.call('POST', deployments, {
     apiVersion: 'apps/v1',
@@ -114,9 +119,9 @@ void t.test('parameters can be of any kind, and missing ones follow parameterNot
 
 void t.test('custom resources can be validated and used as parameters', async (t) => {
   const world = await started()
-  await world.call('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', definitionOf())
+  await world.call('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', testDefinition())
   await world.world.run(3000)
-  const widget = (name: string, size: number): Promise<Reply> =>
+  const widget = (name: string, size: number): Promise<TestResponse> =>
     world.call('POST', '/apis/example.test/v1/namespaces/default/widgets', {
       apiVersion: 'example.test/v1',
       kind: 'Widget',

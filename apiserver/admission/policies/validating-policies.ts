@@ -13,10 +13,10 @@ import { AuthorizationCache } from '../matching/authorization-cache.ts'
 import { evaluateConditions } from '../matching/match-conditions.ts'
 import { isExempt } from '../matching/rules.ts'
 import type { AdmissionPlugin, Attributes } from '../plugin.ts'
-import { evaluatePolicy } from './evaluate.ts'
+import { evaluateAdmissionPolicy } from './evaluate.ts'
 import {
   denial,
-  failureOf,
+  policyFailureOf,
   inputsOf,
   invocationsOf,
   type PolicyDenial,
@@ -68,12 +68,12 @@ async function runValidations(
   const { violations, failures, annotations } =
     matching.outcome === 'failed'
       ? { violations: [], annotations: [], failures: [{ ...matching, index: undefined }] }
-      : await decisions.settle(() => evaluatePolicy(program, variables, attributes.onCost))
+      : await decisions.settle(() => evaluateAdmissionPolicy(program, variables, attributes.onCost))
   const names = { policy: policy.metadata.name, binding: binding.metadata.name }
   const found = [
     ...violations.map(({ message, reason }) => ({ ...names, message, reason })),
     ...failures.flatMap(({ message, index }) =>
-      failureOf(policy, binding, message, { code: 'expression-failed', validation: index }),
+      policyFailureOf(policy, binding, message, { code: 'expression-failed', validation: index }),
     ),
   ]
   const foundFor = (action: string): readonly PolicyDenial[] =>

@@ -22,8 +22,8 @@ import { matchedKind } from '../matching/rules.ts'
 import { matchesNamespace, matchesObjects } from '../matching/selectors.ts'
 import type { Attributes } from '../plugin.ts'
 import type { Hook } from './hooks.ts'
-import { readReview, refusal, reviewOf, type ReviewResponse, reviewVersion } from './review.ts'
-import { countCall, type WebhookCall } from './webhook-metrics.ts'
+import { readReview, refusal, admissionReviewOf, type ReviewResponse, reviewVersion } from './review.ts'
+import { countWebhookCall, type WebhookCallRecord } from './webhook-metrics.ts'
 
 const timeoutSecondsDefault = 10
 
@@ -89,7 +89,7 @@ export async function callWebhook(
   }
   const startMs = parts.clock.monotonicMs()
   const reply = await attempt(parts, invocation, attributes, isMutating)
-  countCall(parts.metrics, {
+  countWebhookCall(parts.metrics, {
     name,
     type: isMutating ? 'admit' : 'validating',
     operation: attributes.operation,
@@ -118,7 +118,7 @@ export async function callWebhook(
   return reply
 }
 
-function outcomeOf(reply: ReviewResponse | Error, { webhook }: Hook): WebhookCall['outcome'] {
+function outcomeOf(reply: ReviewResponse | Error, { webhook }: Hook): WebhookCallRecord['outcome'] {
   if (reply instanceof Error) return webhook.failurePolicy === 'Ignore' ? 'ignored' : 'failed'
   return reply.allowed ? 'allowed' : 'denied'
 }
@@ -138,7 +138,7 @@ async function attempt(
   const uid = uuid(parts.random)
   try {
     const body = await parts.client.call(webhook.clientConfig, {
-      body: reviewOf(attributes, { ...request, version, uid }),
+      body: admissionReviewOf(attributes, { ...request, version, uid }),
       timeoutMs: (webhook.timeoutSeconds ?? timeoutSecondsDefault) * 1000,
     })
     return readReview(body, { version, uid, isMutating })

@@ -2,7 +2,7 @@
  * Lists the configured webhooks in call order: by configuration name, then by position. Each configuration is
  * compiled once.
  */
-import { compileCondition } from '../../../lib/api/admissionregistration/expressions.ts'
+import { compileMatchCondition } from '../../../lib/api/admissionregistration/expressions.ts'
 import { mutatingWebhookConfigurations } from '../../../lib/api/admissionregistration/mutating-webhook-configuration.ts'
 import { validatingWebhookConfigurations } from '../../../lib/api/admissionregistration/validating-webhook-configuration.ts'
 import { CompileError } from '../../../lib/api/cel/errors.ts'
@@ -31,10 +31,10 @@ const kinds = {
 function conditionsOf({ matchConditions = [] }: MutatingWebhook): readonly CompiledCondition[] {
   return matchConditions.flatMap(({ name, expression }) => {
     try {
-      return [{ name, program: compileCondition(expression) }]
+      return [{ name, program: compileMatchCondition(expression) }]
     } catch (error) {
       // A newer release may have stored an expression that does not compile here. Fail it at evaluation time.
-      if (error instanceof CompileError) return [{ name, program: compileCondition('dyn([])[0]') }]
+      if (error instanceof CompileError) return [{ name, program: compileMatchCondition('dyn([])[0]') }]
       throw error
     }
   })

@@ -32,7 +32,7 @@ export interface ReviewRequest {
 }
 
 /** Builds the request body. */
-export function reviewOf(attributes: Attributes, request: ReviewRequest): JsonObject {
+export function admissionReviewOf(attributes: Attributes, request: ReviewRequest): JsonObject {
   return {
     kind: 'AdmissionReview',
     apiVersion: `admission.k8s.io/${request.version}`,

@@ -1,17 +1,20 @@
 /** Admission webhook metrics. The names match k8s.io/apiserver pkg/admission/metrics. */
 import type { Metrics } from '../../../lib/platform/metrics.ts'
-import type { Operation } from '../plugin.ts'
+import type { AdmissionOperation } from '../plugin.ts'
 
-export interface WebhookCall {
+export interface WebhookCallRecord {
   readonly name: string
   readonly type: 'admit' | 'validating'
-  readonly operation: Operation
+  readonly operation: AdmissionOperation
   readonly seconds: number
   /** `ignored` means that the call failed open. */
   readonly outcome: 'allowed' | 'denied' | 'failed' | 'ignored'
 }
 
-export function countCall(metrics: Metrics, { name, type, operation, seconds, outcome }: WebhookCall): void {
+export function countWebhookCall(
+  metrics: Metrics,
+  { name, type, operation, seconds, outcome }: WebhookCallRecord,
+): void {
   const prefix = 'apiserver_admission_webhook'
   const count = (suffix: string, help: string, labels: Readonly<Record<string, string>>): void =>
     metrics.counter({ name: `${prefix}_${suffix}`, help, labels: Object.keys(labels) }).add(1, labels)
@@ -42,6 +45,10 @@ export function countCall(metrics: Metrics, { name, type, operation, seconds, ou
  * Removes the metric series of the webhooks of this type that are not in `names`. Upstream never removes the
  * series of a deleted webhook.
  */
-export function keepSeries(metrics: Metrics, type: WebhookCall['type'], names: readonly string[]): void {
+export function keepSeries(
+  metrics: Metrics,
+  type: WebhookCallRecord['type'],
+  names: readonly string[],
+): void {
   metrics.prune(({ name = '', type: own }) => own === type && name.includes('.') && !names.includes(name))
 }

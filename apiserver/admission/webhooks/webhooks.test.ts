@@ -2,8 +2,8 @@
 import t from 'tap'
 import { createNodeMetrics } from '../../../lib/platform/node/metrics.ts'
 import { readBody } from '../../pipeline/read-body.ts'
-import { definitionOf } from '../../custom-resources/definitions.fixture.ts'
-import { type Reply, type Body, ServerWorld } from '../../server.fixture.ts'
+import { testDefinition } from '../../custom-resources/definitions.fixture.ts'
+import { type TestResponse, type Body, ServerWorld } from '../../server.fixture.ts'
 
 const core = '/api/v1/namespaces/default'
 const configurations = '/apis/admissionregistration.k8s.io/v1'
@@ -66,7 +66,7 @@ async function configure(
   world: ServerWorld,
   sort: 'Mutating' | 'Validating',
   webhooks: readonly object[],
-): Promise<Reply> {
+): Promise<TestResponse> {
   const kind = `${sort}WebhookConfiguration`
   const object = { apiVersion: 'admissionregistration.k8s.io/v1', kind, metadata: { name: 'c' }, webhooks }
   const reply = await world.call('POST', `${configurations}/${kind.toLowerCase()}s`, object)
@@ -315,7 +315,7 @@ void t.test('webhook configurations bypass webhooks, and invalid expressions are
 void t.test('fields that a webhook adds to a custom resource are pruned by its schema', async (t) => {
   const patch = [add('/spec/color', 'blue'), add('/spec/nonsense', 1)]
   const { world, received } = await started(() => ({ patch }))
-  await world.call('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', definitionOf())
+  await world.call('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', testDefinition())
   await configure(world, 'Mutating', [webhook('paint', { resources: ['widgets'] })])
   await world.world.run(3000)
   const widgets = '/apis/example.test/v1/namespaces/default/widgets'

@@ -19,7 +19,7 @@ import type { FlowConfig, LevelConfig } from './flow-config.ts'
 import { distinguisherOf, matchFlow } from './flow-match.ts'
 import type { FlowObserver, LevelState, RejectReason } from './flow-metrics.ts'
 import type { PacedRequest, Pacer } from './pacer.ts'
-import { QueueSet, type Waiting } from './queue-set.ts'
+import { QueueSet, type QueuedRequest } from './queue-set.ts'
 import { seatsOf, costOf } from './work-estimate.ts'
 
 export interface SeatReservation {
@@ -43,7 +43,7 @@ interface RequestDetails {
   readonly waitMsMax?: number
 }
 
-interface Ticket extends Waiting {
+interface Ticket extends QueuedRequest {
   readonly schema: string
   readonly isReadOnly: boolean
   readonly start: (onEnd: (tookMs: number) => void) => void

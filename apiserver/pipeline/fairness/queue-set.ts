@@ -17,7 +17,7 @@ import { dealHand } from './shuffle-shard.ts'
 /** The assumed duration of a request that has not ended yet. */
 const expectedMs = 5
 
-export interface Waiting {
+export interface QueuedRequest {
   /** Requests of one flow share a hand of queues. */
   readonly flow: string
   readonly seats: number
@@ -37,7 +37,7 @@ export interface Served<W> {
   readonly ended: (tookMs: number) => void
 }
 
-export class QueueSet<W extends Waiting> {
+export class QueueSet<W extends QueuedRequest> {
   readonly #queuing: Queuing
   readonly #queues = new Map<number, Queue<W>>()
   #now = 0

@@ -3,9 +3,9 @@
  */
 import type { VNode } from 'preact'
 import { hasFault } from '../phrases.ts'
-import type { Command, Fault, Frame, TargetAction } from '../protocol.ts'
+import type { DashboardCommand, DisplayedFault, DashboardFrame, TargetAction } from '../protocol.ts'
 
-export type Send = (command: Command) => void
+export type SendCommand = (command: DashboardCommand) => void
 
 interface Choice {
   readonly key: string
@@ -14,8 +14,8 @@ interface Choice {
   readonly isPossible: boolean
 }
 
-export function choicesFor(frame: Frame, target: string): readonly Choice[] {
-  const is = (kind: Fault['kind']) => hasFault(frame, kind, target)
+export function choicesFor(frame: DashboardFrame, target: string): readonly Choice[] {
+  const is = (kind: DisplayedFault['kind']) => hasFault(frame, kind, target)
   const isRunning = !is('killed')
   const isResponsive = isRunning && !is('paused')
   const choice = (key: string, label: string, action: TargetAction, isPossible = true): Choice => ({
@@ -45,21 +45,24 @@ export function choicesFor(frame: Frame, target: string): readonly Choice[] {
 }
 
 /** A process loses power with its local machine. The simulated nodes that share one kubelet cannot. */
-function canLosePower({ hasLocalMachines, machines = [], processes }: Frame, target: string): boolean {
+function canLosePower(
+  { hasLocalMachines, machines = [], processes }: DashboardFrame,
+  target: string,
+): boolean {
   const isKubelet = processes.some(({ name, kind }) => name === target && kind === 'kubelet')
   const isOnMachine = hasLocalMachines === true && machines.some((one) => one.processes?.includes(target))
   return isOnMachine || (isKubelet && target !== 'fake')
 }
 
 /** A simulated pod can only be killed. The kubelet, not the user, starts a killed pod again. */
-export function podChoices(frame: Frame, target: string, isReal: boolean): readonly Choice[] {
+export function podChoices(frame: DashboardFrame, target: string, isReal: boolean): readonly Choice[] {
   return choicesFor(frame, target).filter(({ key }) => key === 'k' || (isReal && key !== 'r'))
 }
 
 export function ActionBar(props: {
-  readonly frame: Frame
+  readonly frame: DashboardFrame
   readonly target: string
-  readonly send: Send
+  readonly send: SendCommand
   readonly choices?: readonly Choice[]
   readonly showLog?: (name: string) => void
 }): VNode {

@@ -3,23 +3,23 @@ import type { VNode } from 'preact'
 import { useContext, useMemo, useState } from 'preact/hooks'
 import { type KeyBindings, useKeys } from '../../../lib/trace/browser/keys.ts'
 import { playerKeys } from '../../../lib/trace/browser/player-state.ts'
-import type { Frame, Hello } from '../protocol.ts'
-import type { Recording } from '../recording.ts'
-import { ActionBar, choicesFor, type Send } from './actions.tsx'
+import type { DashboardFrame, StreamHello } from '../protocol.ts'
+import type { DashboardRecording } from '../recording.ts'
+import { ActionBar, choicesFor, type SendCommand } from './actions.tsx'
 import { type ConnectionState, useRecording } from './connection.ts'
-import { ControlPlane } from './control-plane.tsx'
+import { ControlPlanePanel } from './control-plane.tsx'
 import { DetailsDialog, type Inspected } from './details.tsx'
 import { FailoverCard } from './failover.tsx'
 import { type Additions, HostContext } from './host.ts'
 import { KeysDialog } from './keys.tsx'
 import { LogTails } from './log-tails.tsx'
-import { Objects } from './objects.tsx'
+import { ObjectsPanel } from './objects.tsx'
 import { Card } from './parts.tsx'
-import { type Playback, recentFrames, usePlayback } from './playback.ts'
-import { Problems } from './problems.tsx'
+import { type DashboardPlayback, recentFrames, usePlayback } from './playback.ts'
+import { ProblemsPanel } from './problems.tsx'
 import { Ring } from './ring.tsx'
 import { Story } from './story.tsx'
-import { Timeline } from './timeline.tsx'
+import { TimelinePanel } from './timeline.tsx'
 import { TopBar } from './top-bar.tsx'
 import { Tour } from './tour.tsx'
 
@@ -30,7 +30,7 @@ const connectionTexts: Readonly<Record<ConnectionState, string>> = {
   lost: 'The cluster is not responding. If it was restarted, run "skedia dashboard" to get the new link.',
 }
 
-const storeHints: Readonly<Record<Hello['store'], string>> = {
+const storeHints: Readonly<Record<StreamHello['store'], string>> = {
   skedia: 'Select a member, or drag across a link to cut it',
   etcd: 'External etcd, not managed by Skedia',
 }
@@ -58,9 +58,9 @@ export function App(): VNode {
 }
 
 export function ClusterPanels(props: {
-  readonly hello: Hello
-  readonly live: Recording
-  readonly present: Frame
+  readonly hello: StreamHello
+  readonly live: DashboardRecording
+  readonly present: DashboardFrame
   readonly additions?: Additions
 }): VNode {
   const { hello, live, present, additions } = props
@@ -74,7 +74,7 @@ export function ClusterPanels(props: {
   const canInjectFaults = hello.store === 'skedia'
   const hasTour = canInjectFaults && !host.isSimulated
   const canAct = canInjectFaults || present.processes.some(({ name }) => name === selected)
-  const send: Send = (command) => {
+  const send: SendCommand = (command) => {
     playback.goLive()
     setCommandError(undefined)
     host.send(command).catch((error: Error) => setCommandError(error.message))
@@ -97,7 +97,7 @@ export function ClusterPanels(props: {
       <TopBar {...{ hello, frame, playback, send, hasTour }} show={setGuide}>
         {additions?.controls(playback.player.step?.atMs, playback.goLive)}
       </TopBar>
-      {additions ? additions.guide : <Problems frame={frame} />}
+      {additions ? additions.guide : <ProblemsPanel frame={frame} />}
       <main class={playback.isLive && !additions?.isPaused ? '' : 'frozen'}>
         <Card id="store" title="Store" hint={storeHints[hello.store]}>
           <Ring {...{ frame, selected, select, send }} recent={recentFrames(playback, 4)} />
@@ -106,8 +106,8 @@ export function ClusterPanels(props: {
         <FailoverCard frame={frame} send={send} />
         <LogTails frame={frame} />
         <Story playback={playback} frame={frame} />
-        <Timeline playback={playback} />
-        <ControlPlane frame={frame} selected={selected} select={select} actions={actions} />
+        <TimelinePanel playback={playback} />
+        <ControlPlanePanel frame={frame} selected={selected} select={select} actions={actions} />
         {objects}
       </main>
       {guide === 'tour' && <Tour frame={present} select={select} onClose={closeGuide} />}
@@ -126,9 +126,9 @@ export function ClusterPanels(props: {
 
 /** Frames arrive four times a second. The memo avoids rendering thousands of pods for each frame. */
 function useObjects(
-  hello: Hello,
-  { objects }: Recording,
-  present: Frame,
+  hello: StreamHello,
+  { objects }: DashboardRecording,
+  present: DashboardFrame,
   inspect: (inspected: Inspected) => void,
 ): VNode {
   const isLoading = present.isLoadingObjects === true
@@ -139,16 +139,21 @@ function useObjects(
     .filter(({ kind, state }) => kind === 'kubelet' && ['down', 'paused', 'cut off'].includes(state))
     .map(({ name, node = name }) => node)
   return useMemo(
-    () => <Objects {...{ objects, hello, isLoading, isOld, silent, inspect }} />,
+    () => <ObjectsPanel {...{ objects, hello, isLoading, isOld, silent, inspect }} />,
     [objects, hello, isLoading, isOld, silent.join()],
   )
 }
 
-function playbackKeys(playback: Playback): KeyBindings {
+function playbackKeys(playback: DashboardPlayback): KeyBindings {
   return { ' ': playback.toggle, ',': () => playback.step('back'), '.': () => playback.step('forward') }
 }
 
-function processKeys(frame: Frame, target: string, select: (name: string) => void, send: Send): KeyBindings {
+function processKeys(
+  frame: DashboardFrame,
+  target: string,
+  select: (name: string) => void,
+  send: SendCommand,
+): KeyBindings {
   const possible = choicesFor(frame, target).filter(({ isPossible }) => isPossible)
   return {
     ...Object.fromEntries(frame.members.map(({ name }, index) => [index + 1, () => select(name)])),

@@ -1,8 +1,8 @@
 /** The browser's client for the supervisor: token handling, the event stream and requests. */
 import { useEffect, useState } from 'preact/hooks'
 import type { Trace } from '../../../lib/trace/trace.ts'
-import type { Command, Details } from '../protocol.ts'
-import { emptyRecording, readEvents, record, type Recording } from '../recording.ts'
+import type { DashboardCommand, Details } from '../protocol.ts'
+import { emptyRecording, readStreamEvents, withStreamEvent, type DashboardRecording } from '../recording.ts'
 
 export type ConnectionState = 'connecting' | 'open' | 'refused' | 'lost'
 
@@ -14,7 +14,7 @@ class TokenRefused extends Error {}
 
 export const supervisorHost = {
   isSimulated: false,
-  send: async (command: Command): Promise<void> => {
+  send: async (command: DashboardCommand): Promise<void> => {
     await request('command', { method: 'POST', body: JSON.stringify(command) })
   },
   fetchTrace: async (signal: AbortSignal): Promise<Trace> => (await request('trace', { signal })).json(),
@@ -31,7 +31,7 @@ export function takeToken(): void {
 }
 
 /** Reads the event stream while the tab is visible, and reconnects after failures. */
-export function useRecording(): { readonly recording: Recording; readonly state: ConnectionState } {
+export function useRecording(): { readonly recording: DashboardRecording; readonly state: ConnectionState } {
   const [recording, setRecording] = useState(emptyRecording)
   const [state, setState] = useState<ConnectionState>('connecting')
   const [attempt, setAttempt] = useState(0)
@@ -42,8 +42,8 @@ export function useRecording(): { readonly recording: Recording; readonly state:
     const follow = async () => {
       const reader = (await request('events', { signal: end.signal })).body?.getReader()
       setState('open')
-      for await (const events of readEvents(async () => (await reader?.read())?.value))
-        setRecording((before) => events.reduce(record, before))
+      for await (const events of readStreamEvents(async () => (await reader?.read())?.value))
+        setRecording((before) => events.reduce(withStreamEvent, before))
     }
     const onEnd = (error: unknown) => {
       if (end.signal.aborted) return

@@ -1,11 +1,11 @@
 /** The control plane panel: the processes by machine or by kind, with cache freshness and Lease holders. */
 import type { VNode } from 'preact'
 import { leaseLeftMs, leasePhrase, processPhrase } from '../phrases.ts'
-import type { Frame, LeaseHolder, Process } from '../protocol.ts'
-import { Card, Status } from './parts.tsx'
+import type { DashboardFrame, LeaseHolder, Process } from '../protocol.ts'
+import { Card, StatusBadge } from './parts.tsx'
 
-export function ControlPlane(props: {
-  readonly frame: Frame
+export function ControlPlanePanel(props: {
+  readonly frame: DashboardFrame
   readonly selected: string
   readonly select: (name: string) => void
   /** The buttons for the selected process. */
@@ -26,7 +26,7 @@ export function ControlPlane(props: {
                   aria-pressed={one.name === selected}
                   onClick={() => select(one.name)}
                 >
-                  <b class="name">{one.name}</b> <Status {...processPhrase(one, frame.caches)} />
+                  <b class="name">{one.name}</b> <StatusBadge {...processPhrase(one, frame.caches)} />
                 </button>
               ))}
               {leases.map((lease) => (
@@ -55,7 +55,7 @@ interface Group {
 }
 
 /** One group for each machine. The Leases, and the processes that are on no machine, follow by kind. */
-function groupsOf({ machines = [], members, processes, leases }: Frame): readonly Group[] {
+function groupsOf({ machines = [], members, processes, leases }: DashboardFrame): readonly Group[] {
   const all = [
     ...members.map(({ name, pid, role }) => ({ name, kind: 'store', pid, state: role })),
     ...processes,

@@ -2,10 +2,10 @@
 import type { VNode } from 'preact'
 import { useContext, useEffect, useState } from 'preact/hooks'
 import { counted } from '../../../lib/trace/wording.ts'
-import type { Details, Frame, Hello, ObjectRow } from '../protocol.ts'
-import { ActionBar, podChoices, type Send } from './actions.tsx'
+import type { Details, DashboardFrame, StreamHello, ObjectRow } from '../protocol.ts'
+import { ActionBar, podChoices, type SendCommand } from './actions.tsx'
 import { type Additions, HostContext } from './host.ts'
-import { Dialog, Status } from './parts.tsx'
+import { Dialog, StatusBadge } from './parts.tsx'
 
 export type Inspected = ObjectRow | { readonly process: string }
 
@@ -13,10 +13,10 @@ const refreshMs = 2_000
 
 export function DetailsDialog(props: {
   readonly inspected: Inspected
-  readonly hello: Hello
+  readonly hello: StreamHello
   readonly live: { readonly objects: ReadonlyMap<string, ObjectRow> }
-  readonly present: Frame
-  readonly send: Send
+  readonly present: DashboardFrame
+  readonly send: SendCommand
   readonly additions?: Additions | undefined
   readonly onClose: () => void
 }): VNode {
@@ -34,7 +34,7 @@ export function DetailsDialog(props: {
     >
       {row && (
         <p>
-          <Status tone={row.tone} text={summaryOf(row)} />
+          <StatusBadge tone={row.tone} text={summaryOf(row)} />
         </p>
       )}
       {row?.why && <p>{row.why}</p>}
@@ -45,14 +45,14 @@ export function DetailsDialog(props: {
       {row && props.additions?.objectTools(row)}
       {problem && (
         <p role="alert">
-          <Status tone="bad" text={problem} />
+          <StatusBadge tone="bad" text={problem} />
         </p>
       )}
       {!details && !problem && <p class="hint">Loading…</p>}
       {isObject && details && <h3>{details.events.length === 0 ? 'No recent events' : 'Events'}</h3>}
       {details?.events.map(({ tone, reason, message }) => (
         <p>
-          <Status tone={tone} text={`${reason}: ${message}`} />
+          <StatusBadge tone={tone} text={`${reason}: ${message}`} />
         </p>
       ))}
       {details?.logs.map(({ name, text }) => (

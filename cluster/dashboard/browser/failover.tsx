@@ -1,15 +1,21 @@
 /** The failover panel: the duration of the last failover, or of the current write stall. */
 import type { VNode } from 'preact'
-import { counted, duration } from '../../../lib/trace/wording.ts'
+import { counted, describeDuration } from '../../../lib/trace/wording.ts'
 import { lastFailover } from '../last-failover.ts'
 import { clockTime } from '../phrases.ts'
-import type { Frame } from '../protocol.ts'
-import type { Send } from './actions.tsx'
+import type { DashboardFrame } from '../protocol.ts'
+import type { SendCommand } from './actions.tsx'
 import { Card } from './parts.tsx'
 
 const stalledMsMin = 500
 
-export function FailoverCard({ frame, send }: { readonly frame: Frame; readonly send: Send }): VNode {
+export function FailoverCard({
+  frame,
+  send,
+}: {
+  readonly frame: DashboardFrame
+  readonly send: SendCommand
+}): VNode {
   const { isOn, acknowledged } = frame.traffic
   const { title, hint, tone, figure, text } = contentOf(frame)
   return (
@@ -26,11 +32,17 @@ export function FailoverCard({ frame, send }: { readonly frame: Frame; readonly 
   )
 }
 
-function contentOf(frame: Frame): Record<'title' | 'hint' | 'tone' | 'figure' | 'text', string> {
+function contentOf(frame: DashboardFrame): Record<'title' | 'hint' | 'tone' | 'figure' | 'text', string> {
   const { traffic, leader } = frame
   if (traffic.stalledMs >= stalledMsMin) {
     const text = leader === null ? 'The store has no quorum.' : 'The store has not responded yet.'
-    return { title: 'Writes are blocked', hint: '', tone: 'bad', figure: duration(traffic.stalledMs), text }
+    return {
+      title: 'Writes are blocked',
+      hint: '',
+      tone: 'bad',
+      figure: describeDuration(traffic.stalledMs),
+      text,
+    }
   }
   const title = 'Last failover'
   const last = lastFailover(frame)

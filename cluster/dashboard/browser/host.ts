@@ -2,12 +2,12 @@
 import { createContext, type VNode } from 'preact'
 import type { KeyBindings } from '../../../lib/trace/browser/keys.ts'
 import type { Trace } from '../../../lib/trace/trace.ts'
-import type { Command, Details, ObjectRow } from '../protocol.ts'
+import type { DashboardCommand, Details, ObjectRow } from '../protocol.ts'
 import { supervisorHost } from './connection.ts'
 
 export interface DashboardHost {
   /** @throws Error with the reason for a refusal */
-  send(command: Command): Promise<void>
+  send(command: DashboardCommand): Promise<void>
   fetchTrace(signal: AbortSignal): Promise<Trace>
   /** @throws Error if the subject no longer exists */
   fetchDetails(

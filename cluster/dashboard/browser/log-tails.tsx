@@ -1,13 +1,13 @@
 /** The end of each member's log, aligned by index. A box is an entry and shows its term. */
 import type { VNode } from 'preact'
-import { Entry, EntryLegend } from '../../../lib/trace/browser/members.tsx'
+import { LogEntryCell, EntryLegend } from '../../../lib/trace/browser/members.tsx'
 import { shortNameOf } from '../phrases.ts'
-import type { Frame, LogTail, Member } from '../protocol.ts'
+import type { DashboardFrame, LogTail, DisplayedMember } from '../protocol.ts'
 import { Card } from './parts.tsx'
 
 const columns = 10
 
-export function LogTails({ frame }: { readonly frame: Frame }): VNode {
+export function LogTails({ frame }: { readonly frame: DashboardFrame }): VNode {
   const leaderLog = frame.members.find(({ name }) => name === frame.leader)?.log
   // Members are polled at different times, so a follower can appear ahead of its leader. Align the columns to
   // the leader's log.
@@ -41,7 +41,7 @@ export function LogTails({ frame }: { readonly frame: Frame }): VNode {
   )
 }
 
-function lagOf({ lag, log }: Member, leaderLog: LogTail | null | undefined): number | undefined {
+function lagOf({ lag, log }: DisplayedMember, leaderLog: LogTail | null | undefined): number | undefined {
   return lag ?? (log && leaderLog ? Math.max(0, leaderLog.commitIndex - log.commitIndex) : undefined)
 }
 
@@ -61,7 +61,7 @@ function Entries({
   const boxes = Array.from({ length }, (_, column) => {
     const index = last - length + 1 + column
     const term = log.terms[log.terms.length - 1 - (log.lastIndex - index)]
-    return <Entry index={index} term={term} log={log} />
+    return <LogEntryCell index={index} term={term} log={log} />
   })
   return (
     <div>

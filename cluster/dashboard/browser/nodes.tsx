@@ -5,7 +5,7 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { counted } from '../../../lib/trace/wording.ts'
 import type { ObjectRow, Tone } from '../protocol.ts'
-import { Card, Status } from './parts.tsx'
+import { Card, StatusBadge } from './parts.tsx'
 
 /** Each mark is drawn from the top left corner of a cell. */
 const marks: readonly { readonly tone: Tone; readonly meaning: string; readonly path: string }[] = [
@@ -65,7 +65,7 @@ export function Nodes(props: {
               <button class="anchor" onClick={() => inspect(node)}>
                 {node.name}
               </button>
-              <Status tone={node.tone} text={node.status} />
+              <StatusBadge tone={node.tone} text={node.status} />
             </p>
             {isSilent(node) && <span class="hint">Old state, as last reported</span>}
             <Pods pods={byNode.get(node.name) ?? []} inspect={inspect} />

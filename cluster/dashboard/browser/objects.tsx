@@ -1,11 +1,11 @@
 /** The current objects: nodes with their pods, and a list sorted by severity. */
 import type { VNode } from 'preact'
 import { useContext, useState } from 'preact/hooks'
-import type { Hello, ObjectRow, Tone } from '../protocol.ts'
+import type { StreamHello, ObjectRow, Tone } from '../protocol.ts'
 import type { Inspected } from './details.tsx'
 import { HostContext } from './host.ts'
 import { Nodes } from './nodes.tsx'
-import { Card, Status } from './parts.tsx'
+import { Card, StatusBadge } from './parts.tsx'
 
 const pageLength = 12
 const urgency: Readonly<Record<Tone, number>> = { bad: 0, warn: 1, good: 2, plain: 3 }
@@ -27,9 +27,9 @@ const views = [
   { name: 'Problems', has: ({ tone }) => tone === 'bad' || tone === 'warn', whenEmpty: 'No problems.' },
 ] as const satisfies readonly View[]
 
-export function Objects(props: {
+export function ObjectsPanel(props: {
   readonly objects: ReadonlyMap<string, ObjectRow>
-  readonly hello: Hello
+  readonly hello: StreamHello
   readonly isLoading: boolean
   /** The objects may be out of date, because there is no quorum or no ready apiserver. */
   readonly isOld: boolean
@@ -127,7 +127,7 @@ function ObjectTable({ rows, inspect }: ListProps): VNode {
             <td class="wide-only">{row.kind}</td>
             <td class="wide-only">{row.namespace}</td>
             <td>
-              <Status tone={row.tone} text={row.status} />
+              <StatusBadge tone={row.tone} text={row.status} />
             </td>
             <td class="wide-only why">{row.why}</td>
           </tr>

@@ -23,7 +23,7 @@ export function Card(props: {
 }
 
 /** A status text with the icon and colour of its tone. */
-export function Status({ tone, text }: Phrase): VNode {
+export function StatusBadge({ tone, text }: Phrase): VNode {
   return (
     <span class={`status ${tone}`}>
       <i aria-hidden="true">{toneSigns[tone]}</i>

@@ -4,15 +4,15 @@
  */
 import { useContext, useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { type PlayerState, usePlayer } from '../../../lib/trace/browser/player-state.ts'
-import { emptyTrace, isWithin, type Trace } from '../../../lib/trace/trace.ts'
+import { emptyTrace, isWithinSpan, type Trace } from '../../../lib/trace/trace.ts'
 import { liveTrace } from '../live-trace.ts'
-import type { Frame, StoryLine } from '../protocol.ts'
-import type { Recording } from '../recording.ts'
+import type { DashboardFrame, StoryLine } from '../protocol.ts'
+import type { DashboardRecording } from '../recording.ts'
 import { HostContext } from './host.ts'
 
-export interface Playback {
+export interface DashboardPlayback {
   readonly player: PlayerState
-  readonly recording: Recording
+  readonly recording: DashboardRecording
   /** The index of the displayed frame. A step that is older than all frames shows the present frame. */
   readonly index: number
   readonly isLive: boolean
@@ -26,7 +26,7 @@ export interface Playback {
   goLive(): void
 }
 
-export function usePlayback(live: Recording, present: Frame): Playback {
+export function usePlayback(live: DashboardRecording, present: DashboardFrame): DashboardPlayback {
   const elections = useElections(present.elections?.version)
   const trace = useMemo(() => liveTrace(elections, live.frames), [elections, live.frames])
   const player = usePlayer(trace, present.atMs)
@@ -36,8 +36,8 @@ export function usePlayback(live: Recording, present: Frame): Playback {
   if (atMs >= (live.frames[0]?.atMs ?? 0)) held.current = live
   const found = held.current.frames.findLastIndex((frame) => frame.atMs <= atMs)
   const [recording, index] = found < 0 ? [live, live.frames.length - 1] : [held.current, found]
-  const seek: Playback['seek'] = (line) =>
-    player.select(line, isWithin(player.view, line.atMs) ? player.view : undefined)
+  const seek: DashboardPlayback['seek'] = (line) =>
+    player.select(line, isWithinSpan(player.view, line.atMs) ? player.view : undefined)
   const goLive = () => player.select(undefined)
   return {
     ...{ player, recording, index, seek, goLive },
@@ -73,6 +73,9 @@ function useElections(version: string | undefined): Trace {
 }
 
 /** The frame that is shown, and those just before it. */
-export function recentFrames({ recording, index }: Playback, count: number): readonly Frame[] {
+export function recentFrames(
+  { recording, index }: DashboardPlayback,
+  count: number,
+): readonly DashboardFrame[] {
   return recording.frames.slice(Math.max(0, index + 1 - count), index + 1)
 }

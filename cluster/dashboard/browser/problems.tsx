@@ -1,19 +1,19 @@
 /** The machines and problems that `skedia status` reports, with the commands that fix them. */
 import type { VNode } from 'preact'
 import { quorumPhrase } from '../phrases.ts'
-import type { Frame } from '../protocol.ts'
-import { Status } from './parts.tsx'
+import type { DashboardFrame } from '../protocol.ts'
+import { StatusBadge } from './parts.tsx'
 
 /** The panels show the problems with these codes. A list of them would move the page at every fault. */
 const shownInPanels = new Set(['no-quorum', 'member-unavailable', 'process-unavailable'])
 
-export function Problems({ frame }: { readonly frame: Frame }): VNode {
+export function ProblemsPanel({ frame }: { readonly frame: DashboardFrame }): VNode {
   return (
     <div id="problems" role="status">
       {frame.machines && (
         <p>
           {frame.machines.map(({ address, role, node, state }) => (
-            <Status
+            <StatusBadge
               key={node}
               tone={state === 'up' ? 'good' : 'bad'}
               text={`${node} · ${address} · ${role} · ${state}`}
@@ -27,7 +27,7 @@ export function Problems({ frame }: { readonly frame: Frame }): VNode {
           <p key={message}>
             {/* On a narrow screen, the header shows this text directly above. */}
             <span class={message === quorumPhrase(frame).text ? 'wide-only' : ''}>
-              <Status tone={severity === 'error' ? 'bad' : 'warn'} text={message} />
+              <StatusBadge tone={severity === 'error' ? 'bad' : 'warn'} text={message} />
             </span>
             {fixes.map(({ command }) => (
               <code key={command}>{command}</code>

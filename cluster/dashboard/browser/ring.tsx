@@ -1,13 +1,21 @@
 /** Draws the members on a ring, with their links and messages. Dragging across links cuts them. */
 import type { VNode } from 'preact'
 import { useRef, useState } from 'preact/hooks'
-import { duration } from '../../../lib/trace/wording.ts'
+import { describeDuration } from '../../../lib/trace/wording.ts'
 import { hasFault, shortNameOf } from '../phrases.ts'
-import type { Frame, Member, MessageKind, Messages } from '../protocol.ts'
-import type { Send } from './actions.tsx'
-import { along, crosses, lengthOf, positionOnRing, type Point, ringSize, type Segment } from './geometry.ts'
+import type { DashboardFrame, DisplayedMember, MessageKind, Messages } from '../protocol.ts'
+import type { SendCommand } from './actions.tsx'
+import {
+  along,
+  crosses,
+  lengthOf,
+  positionOnRing,
+  type ScreenPoint,
+  ringSize,
+  type LineSegment,
+} from './geometry.ts'
 
-interface Link extends Segment {
+interface Link extends LineSegment {
   readonly target: string
   readonly peer: string
   readonly isCut: boolean
@@ -19,22 +27,22 @@ interface Link extends Segment {
 const strokeLengthMin = 12
 
 export function Ring(props: {
-  readonly frame: Frame
+  readonly frame: DashboardFrame
   /** The frames whose messages are shown. */
-  readonly recent: readonly Frame[]
+  readonly recent: readonly DashboardFrame[]
   readonly selected: string
   readonly select: (name: string) => void
-  readonly send: Send
+  readonly send: SendCommand
 }): VNode {
   const { frame, send } = props
   const svg = useRef<SVGSVGElement>(null)
-  const [stroke, setStroke] = useState<Segment>()
+  const [stroke, setStroke] = useState<LineSegment>()
   const links = linksOf(frame)
   const messages = props.recent.flatMap((one) => one.messages)
   const crossed = links.filter(
     (link) => stroke && lengthOf(stroke) > strokeLengthMin && crosses(stroke, link),
   )
-  const pointOf = (event: PointerEvent): Point =>
+  const pointOf = (event: PointerEvent): ScreenPoint =>
     new DOMPoint(event.clientX, event.clientY).matrixTransform(svg.current?.getScreenCTM()?.inverse())
   const extend = (event: PointerEvent) => {
     if (stroke === undefined) return
@@ -85,7 +93,7 @@ export function Ring(props: {
   )
 }
 
-function linksOf(frame: Frame): readonly Link[] {
+function linksOf(frame: DashboardFrame): readonly Link[] {
   const ends = frame.members.map(({ name }, index) => ({
     name,
     at: positionOnRing(index, frame.members.length),
@@ -116,7 +124,11 @@ function asButton(label: string, press: () => void) {
   return { role: 'button', tabindex: 0, 'aria-label': label, onClick: press, onKeyDown } as const
 }
 
-function LinkLine(props: { readonly link: Link; readonly isAimedAt: boolean; readonly send: Send }): VNode {
+function LinkLine(props: {
+  readonly link: Link
+  readonly isAimedAt: boolean
+  readonly send: SendCommand
+}): VNode {
   const { target, peer, isCut, isBlocked } = props.link
   const length = lengthOf(props.link)
   const label = `${isCut ? 'Restore' : 'Cut'} the link between ${target} and ${peer}`
@@ -169,8 +181,8 @@ function Dots({ link, messages }: { readonly link: Link; readonly messages: read
 }
 
 function MemberDisc(props: {
-  readonly frame: Frame
-  readonly member: Member
+  readonly frame: DashboardFrame
+  readonly member: DisplayedMember
   readonly selected: string
   readonly select: (name: string) => void
 }): VNode {
@@ -179,7 +191,7 @@ function MemberDisc(props: {
   const { x, y } = positionOnRing(frame.members.indexOf(member), frame.members.length)
   const [role = ''] = member.role.split(' ')
   const isSlow = hasFault(frame, 'slow-disk', name)
-  const fsync = fsyncP99Ms === null ? '' : `fsync ${duration(fsyncP99Ms)}`
+  const fsync = fsyncP99Ms === null ? '' : `fsync ${describeDuration(fsyncP99Ms)}`
   const shortName = shortNameOf(name, frame.members.indexOf(member))
   return (
     <g

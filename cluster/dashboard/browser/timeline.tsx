@@ -1,12 +1,16 @@
 /** The panel of the player. */
 import type { VNode } from 'preact'
 import { useContext, useEffect } from 'preact/hooks'
-import { Player } from '../../../lib/trace/browser/player.tsx'
+import { TracePlayer } from '../../../lib/trace/browser/player.tsx'
 import { HostContext } from './host.ts'
 import { Card } from './parts.tsx'
-import type { Playback } from './playback.ts'
+import type { DashboardPlayback } from './playback.ts'
 
-export function Timeline({ playback: { player, toggle } }: { readonly playback: Playback }): VNode {
+export function TimelinePanel({
+  playback: { player, toggle },
+}: {
+  readonly playback: DashboardPlayback
+}): VNode {
   const { isSimulated } = useContext(HostContext)
   const isAtStep = Number.isInteger(player.index)
   useEffect(() => {
@@ -23,7 +27,7 @@ export function Timeline({ playback: { player, toggle } }: { readonly playback: 
       }
       tools={<button onClick={toggle}>{player.isFollowing ? 'Freeze' : 'Go live'}</button>}
     >
-      <Player player={player} />
+      <TracePlayer player={player} />
     </Card>
   )
 }

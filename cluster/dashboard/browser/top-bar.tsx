@@ -1,19 +1,19 @@
 /** The sticky header: quorum status, the linearizability indicator and global actions. */
 import type { ComponentChildren, VNode } from 'preact'
 import { clockTime, quorumPhrase, verdictPhrase } from '../phrases.ts'
-import type { Frame, Hello } from '../protocol.ts'
-import type { Send } from './actions.tsx'
-import { Status } from './parts.tsx'
-import type { Playback } from './playback.ts'
+import type { DashboardFrame, StreamHello } from '../protocol.ts'
+import type { SendCommand } from './actions.tsx'
+import { StatusBadge } from './parts.tsx'
+import type { DashboardPlayback } from './playback.ts'
 
 const verdictExplanation =
   'Test clients read and write through all members. Linearizable means that a single machine could have returned the same results.'
 
 export function TopBar(props: {
-  readonly hello: Hello
-  readonly frame: Frame
-  readonly playback: Playback
-  readonly send: Send
+  readonly hello: StreamHello
+  readonly frame: DashboardFrame
+  readonly playback: DashboardPlayback
+  readonly send: SendCommand
   readonly hasTour: boolean
   readonly children: ComponentChildren
   readonly show: (guide: 'tour' | 'keys') => void
@@ -30,14 +30,14 @@ export function TopBar(props: {
         Skedia {hello.cluster !== 'skedia' && <small>{hello.cluster}</small>}
       </h1>
       <p id="quorum" class="pill">
-        <Status {...quorumPhrase(frame)} />
+        <StatusBadge {...quorumPhrase(frame)} />
       </p>
       <p id="lamp" class="pill" title={frame.verdict.violation ?? verdictExplanation}>
-        <Status {...verdictPhrase(frame)} />
+        <StatusBadge {...verdictPhrase(frame)} />
       </p>
       {playback.isBeforeFrames && (
         <p class="pill">
-          <Status tone="warn" text="The panels show the present" />
+          <StatusBadge tone="warn" text="The panels show the present" />
         </p>
       )}
       <nav>

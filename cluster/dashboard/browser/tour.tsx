@@ -1,9 +1,9 @@
 /** A six-step guided tour. It injects no faults itself, and waits for the user to do so. */
 import type { VNode } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { duration } from '../../../lib/trace/wording.ts'
+import { describeDuration } from '../../../lib/trace/wording.ts'
 import { failoverCost, hasFault } from '../phrases.ts'
-import type { Frame } from '../protocol.ts'
+import type { DashboardFrame } from '../protocol.ts'
 import { useKeys } from '../../../lib/trace/browser/keys.ts'
 import { GuideCard } from './guide-card.tsx'
 
@@ -11,9 +11,9 @@ interface Step {
   /** The id of the element that the step is about. */
   readonly about: string
   readonly title: string
-  readonly text: (frame: Frame) => string
+  readonly text: (frame: DashboardFrame) => string
   /** The tour advances automatically once `until` returns true. */
-  readonly until?: (frame: Frame) => boolean
+  readonly until?: (frame: DashboardFrame) => boolean
 }
 
 const steps: readonly [Step, ...Step[]] = [
@@ -52,16 +52,16 @@ const steps: readonly [Step, ...Step[]] = [
   },
 ]
 
-function costText({ leader, failover, traffic }: Frame): string {
+function costText({ leader, failover, traffic }: DashboardFrame): string {
   if (leader === null)
     return 'Electing a leader takes a majority of the members. Until then, writes are blocked.'
   if (!traffic.isOn) return `${leader} is now the leader. Start the traffic to measure failovers here.`
   if (failover?.to !== leader) return `${leader} is the leader. The next failover will be shown here.`
-  return `The others elected ${leader}. The client waited for ${duration(failover.durationMs)}: ${failoverCost(failover)}.`
+  return `The others elected ${leader}. The client waited for ${describeDuration(failover.durationMs)}: ${failoverCost(failover)}.`
 }
 
 export function Tour(props: {
-  readonly frame: Frame
+  readonly frame: DashboardFrame
   readonly select: (name: string) => void
   readonly onClose: () => void
 }): VNode {

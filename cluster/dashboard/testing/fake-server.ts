@@ -3,31 +3,33 @@ import type { HttpRequest } from '../../../lib/platform/network.ts'
 import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
 import { readAllText } from '../../../lib/platform/async/read-all.ts'
 import { emptyTrace } from '../../../lib/trace/trace.ts'
-import type { Command, Frame, ObjectRow, StreamEvent } from '../protocol.ts'
-import { createDashboard, type Subject } from '../server.ts'
-import { describeChanges } from '../story.ts'
+import type { DashboardCommand, DashboardFrame, ObjectRow, StreamEvent } from '../protocol.ts'
+import { createDashboard, type DashboardSource } from '../server.ts'
+import { describeFrameChanges } from '../story.ts'
 import { hello } from './fixtures.ts'
 
 interface FixtureServer {
   readonly url: string
-  readonly commands: Command[]
+  readonly commands: DashboardCommand[]
   publish(event: StreamEvent): void
   close(): Promise<void>
 }
 
 export async function serveFixtures(
-  frames: readonly Frame[],
+  frames: readonly DashboardFrame[],
   objects: readonly ObjectRow[],
 ): Promise<FixtureServer> {
   const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
-  const commands: Command[] = []
+  const commands: DashboardCommand[] = []
   let publish: FixtureServer['publish'] | undefined
-  const subject: Subject = {
+  const subject: DashboardSource = {
     observe: (given) => {
       publish = given
       given(hello)
       given({ type: 'objects', put: objects, removed: [] })
-      frames.flatMap((frame, index) => [...describeChanges(frames[index - 1], frame), frame]).forEach(given)
+      frames
+        .flatMap((frame, index) => [...describeFrameChanges(frames[index - 1], frame), frame])
+        .forEach(given)
       return {
         details: async ({ name }) => ({
           events: [],

@@ -1,8 +1,8 @@
 /** Fixture frames and objects for tests that need no cluster. */
 
-import type { Frame, Hello, Member, ObjectRow } from '../protocol.ts'
+import type { DashboardFrame, StreamHello, DisplayedMember, ObjectRow } from '../protocol.ts'
 
-export const hello: Hello = {
+export const hello: StreamHello = {
   type: 'hello',
   v: 1,
   cluster: 'skedia',
@@ -11,14 +11,14 @@ export const hello: Hello = {
   runtime: 'fake',
 }
 
-/** The ticks at which `frameAt` shows m1 killed and m2 elected. */
+/** The ticks at which `testFrameAt` shows m1 killed and m2 elected. */
 export const killedTick = 100
 const electedTick = 102
 
 const tickMs = 250
 const timeOf = (tick: number): number => 1_767_268_800_000 + tick * tickMs
 
-export function frameAt(tick: number, memberCount = 3): Frame {
+export function testFrameAt(tick: number, memberCount = 3): DashboardFrame {
   const atMs = timeOf(tick)
   const leader = tick < killedTick ? 'm1' : tick < electedTick ? null : 'm2'
   const names = Array.from({ length: memberCount }, (_, index) => `m${index + 1}`)
@@ -56,7 +56,7 @@ export function frameAt(tick: number, memberCount = 3): Frame {
   }
 }
 
-function memberAt(tick: number, name: string, leader: string | null): Member {
+function memberAt(tick: number, name: string, leader: string | null): DisplayedMember {
   if (name === 'm1' && tick >= killedTick)
     return {
       ...memberAt(killedTick - 1, name, name),

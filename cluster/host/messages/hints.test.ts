@@ -1,5 +1,5 @@
 import t from 'tap'
-import { clusterFlag, forSameCluster, programOf, withProgram } from './hints.ts'
+import { clusterFlag, forSameCluster, skediaCommandOf, withProgram } from './hints.ts'
 
 void t.test('a cluster outside the state directory is selected with --dir', async (t) => {
   t.equal(clusterFlag({ name: 'skedia', dir: '/state/skedia/skedia' }), '')
@@ -23,7 +23,7 @@ void t.test('cluster flags are added only to fixes that need them and have none'
 
 void t.test('the program is one that the shell of the user can find', async (t) => {
   const programWith = (env: Record<string, string>) =>
-    programOf({ env, entry: '/a b/skedia.js' }, { exists: (path) => path === '/opt/skedia' })
+    skediaCommandOf({ env, entry: '/a b/skedia.js' }, { exists: (path) => path === '/opt/skedia' })
   t.equal(programWith({ PATH: '/bin:/opt' }), 'skedia')
   t.equal(programWith({ PATH: '/bin' }), "node '/a b/skedia.js'")
   t.equal(programWith({ PATH: '/opt', npm_command: 'exec' }), 'npx skedia')

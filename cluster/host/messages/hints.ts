@@ -44,7 +44,7 @@ export function nameFlag(found: {
 }
 
 /** What the user must type to run this Skedia. */
-export function programOf(
+export function skediaCommandOf(
   { env, entry }: { readonly env: Readonly<Record<string, string | undefined>>; readonly entry: string },
   files: Pick<Files, 'exists'>,
 ): string {

@@ -1,10 +1,10 @@
 /** The connections, controllers and invariants that a test has added to its cluster. */
 import { ActiveFaults } from '../../../lib/faults/active/active-faults.ts'
-import { act } from '../../../lib/faults/active/commands.ts'
+import { applyAction } from '../../../lib/faults/active/commands.ts'
 import { injectorOf, scheduledIn } from '../../../lib/faults/active/injector.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { warn, warnOfUnknownOptions } from '../../../lib/platform/node/warnings.ts'
-import type { Backend } from '../backend.ts'
+import type { ClusterBackend } from '../backend.ts'
 import type { ProcessState } from '../types.ts'
 import { type OpenConnection, openConnection } from './connection.ts'
 import { ManagedController } from './managed-controller.ts'
@@ -23,7 +23,7 @@ import type {
 const catchUpTimeoutMs = 5000
 
 export class Attachments {
-  readonly #backend: Backend
+  readonly #backend: ClusterBackend
   readonly #connections: OpenConnection[] = []
   readonly #controllers = new Map<string, ManagedController>()
   /** Maps each fault that waits for a request to the text of the call that armed the fault. */
@@ -32,14 +32,14 @@ export class Attachments {
   #observerStarted: Promise<void> | undefined
   #isFailureReported = false
 
-  constructor(backend: Backend) {
+  constructor(backend: ClusterBackend) {
     this.#backend = backend
   }
 
   /**
    * The cluster's backend, extended so that faults can hit controllers, and `heal` also ends client faults.
    */
-  extendedBackend(): Backend {
+  extendedBackend(): ClusterBackend {
     const backend = this.#backend
     const faults = this.#controllerFaults()
     const inject = injectorOf(backend.platform.clock, scheduledIn(faults))
@@ -48,7 +48,7 @@ export class Attachments {
       status: () => this.#status(),
       act: (action, names) =>
         names.some((name) => this.#controllers.has(name))
-          ? act(faults, action, names)
+          ? applyAction(faults, action, names)
           : backend.act(action, names),
       inject: (fault) => (this.#controllers.has(fault.target) ? inject : backend.inject)(fault),
       heal: async () => {

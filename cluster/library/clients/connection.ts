@@ -1,10 +1,10 @@
 /** A client's own route to the apiserver: its identity, its fault proxy and, in real time, its kubeconfig. */
 import { serviceAccounts } from '../../../lib/api/core/service-account.ts'
 import { valueAt } from '../../../lib/api/meta/json.ts'
-import { type ApiClient, type ClientPlatform, createApiClient } from '../../../lib/client/index.ts'
+import { type ComponentClient, type ClientPlatform, createApiClient } from '../../../lib/client/index.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import type { HttpClient } from '../../../lib/platform/network.ts'
-import type { Backend, Gateway, Send } from '../backend.ts'
+import type { ClusterBackend, Gateway, SendApiCall } from '../backend.ts'
 import { FaultProxy } from './fault-proxy.ts'
 import { publicClient } from './object-client.ts'
 import type { Connection, ConnectOptions } from './types.ts'
@@ -15,7 +15,7 @@ const server = 'https://apiserver.invalid'
 export interface OpenConnection {
   readonly client: Connection['client']
   readonly proxy: FaultProxy
-  readonly send: Send
+  readonly send: SendApiCall
   /** Absent in `sim`. */
   readonly gateway: Gateway | undefined
   /** The ServiceAccount's token. */
@@ -26,12 +26,12 @@ export interface OpenConnection {
 }
 
 export async function openConnection(
-  backend: Backend,
+  backend: ClusterBackend,
   { serviceAccount }: ConnectOptions,
 ): Promise<OpenConnection> {
   const account = serviceAccount === undefined ? undefined : await logIn(backend.client, serviceAccount)
   const proxy = new FaultProxy(backend.platform.clock, backend.send)
-  const send: Send = (call) => {
+  const send: SendApiCall = (call) => {
     if (account === undefined || !call.isAdmin) return proxy.request(call)
     const headers = { ...call.headers, authorization: `Bearer ${account.token}` }
     return proxy.request({ ...call, headers, isAdmin: false })
@@ -53,14 +53,17 @@ export async function openConnection(
   }
 }
 
-export function clientOver(platform: ClientPlatform, send: Send): ApiClient {
+export function clientOver(platform: ClientPlatform, send: SendApiCall): ComponentClient {
   const request: HttpClient['request'] = (call) =>
     send({ ...call, url: call.url.slice(server.length), isAdmin: true })
   const http = { request, upgrade: request, close: () => {} }
   return createApiClient(platform, { servers: [server], http, userAgent: 'controller' })
 }
 
-async function logIn(client: ApiClient, account: string): Promise<{ namespace: string; token: string }> {
+async function logIn(
+  client: ComponentClient,
+  account: string,
+): Promise<{ namespace: string; token: string }> {
   const [name = '', namespace = 'default'] = account.split(/[/:]/).reverse()
   const request = {
     apiVersion: 'authentication.k8s.io/v1',

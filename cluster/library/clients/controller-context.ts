@@ -5,7 +5,7 @@ import type { Resource } from '../../../lib/api/kind.ts'
 import { trusted } from '../../../lib/api/meta/json.ts'
 import type { Persisted } from '../../../lib/api/persisted.ts'
 import {
-  type ApiClient,
+  type ComponentClient,
   type ApiObject,
   Cache,
   type ClientPlatform,
@@ -20,7 +20,7 @@ import { messageOf } from '../../../lib/platform/assert.ts'
 import { sleep } from '../../../lib/platform/clock.ts'
 import { deferred } from '../../../lib/platform/async/deferred.ts'
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
-import { decodeText } from '../../../lib/platform/encoding/text-encoding.ts'
+import { decodeTextFile } from '../../../lib/platform/encoding/text-encoding.ts'
 import { publicClient } from './object-client.ts'
 import type { ControllerContext } from './types.ts'
 
@@ -30,8 +30,11 @@ export async function connectController(
 ): Promise<ControllerContext & { close(): Promise<void> }> {
   const { createNodePlatform } = await import('../../../lib/platform/node/platform.ts')
   const platform = createNodePlatform({ component: 'controller' })
-  const readFile = (path: string): string => decodeText(readFileSync(resolve(dirname(kubeconfigPath), path)))
-  const { server, tls, token } = await parseKubeconfig(decodeText(readFileSync(kubeconfigPath)), { readFile })
+  const readFile = (path: string): string =>
+    decodeTextFile(readFileSync(resolve(dirname(kubeconfigPath), path)))
+  const { server, tls, token } = await parseKubeconfig(decodeTextFile(readFileSync(kubeconfigPath)), {
+    readFile,
+  })
   const bearerToken = token === undefined ? undefined : () => token
   const client = createApiClient(platform, { servers: [server], tls, bearerToken, userAgent: 'controller' })
   const log = (line: string): void => platform.log.info(line)
@@ -42,7 +45,11 @@ export async function connectController(
 
 export function createControllerContext(
   platform: ClientPlatform,
-  { client, tasks, log }: { readonly client: ApiClient; readonly tasks: TaskGroup; log(line: string): void },
+  {
+    client,
+    tasks,
+    log,
+  }: { readonly client: ComponentClient; readonly tasks: TaskGroup; log(line: string): void },
 ): ControllerContext {
   const { clock } = platform
   const informer = async <T extends ApiObject>(

@@ -6,7 +6,7 @@
  * object really changes, so a controller that relies on the resulting watch event is not reported.
  */
 import { EventEmitter } from 'node:events'
-import { catalog } from '../../../lib/api/catalog.ts'
+import { kindCatalog } from '../../../lib/api/catalog.ts'
 import { trusted } from '../../../lib/api/meta/json.ts'
 import { timeout } from '../../../lib/api/meta/status.ts'
 import { parseRequestInfo, type RequestInfo } from '../../../apiserver/pipeline/request-info.ts'
@@ -17,7 +17,7 @@ import type { Clock } from '../../../lib/platform/clock.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { HttpClientResponse } from '../../../lib/platform/network.ts'
 import { PullSource } from '../../../lib/platform/async/pull-source.ts'
-import type { ApiCall, Send } from '../backend.ts'
+import type { ApiCall, SendApiCall } from '../backend.ts'
 import type { ArmedFault, ClientFaults, ClientRequest, WriteSelector } from './types.ts'
 import { WatchRelay } from './watch-relay.ts'
 
@@ -30,7 +30,7 @@ const requestsMax = 20_000
 export type WriteFaultKind = 'crash' | 'lose' | 'conflict'
 
 /** A request that changed an object. */
-export interface Write {
+export interface ObservedWrite {
   readonly verb: string
   readonly resource: string
   readonly name: string
@@ -77,7 +77,7 @@ interface ResponseBody extends Partial<ApiObject> {
  * `gateway.networking.k8s.io` is not.
  */
 export function isCustomGroup(group: string): boolean {
-  return !catalog.some((kind) => kind.group === group)
+  return !kindCatalog.some((kind) => kind.group === group)
 }
 
 /** Resources that controllers write as a side effect, not as part of their work. */
@@ -100,7 +100,7 @@ export function acceptsStaleData(verb: string, query: URLSearchParams): boolean 
 
 export class FaultProxy extends EventEmitter<{
   request: [request: ClientRequest]
-  write: [write: Write, sent: SentWrite]
+  write: [write: ObservedWrite, sent: SentWrite]
   /** An injected crash. The client must have stopped when its listener returns. */
   crash: []
 }> {
@@ -118,7 +118,7 @@ export class FaultProxy extends EventEmitter<{
     },
   }
   readonly #clock: Clock
-  readonly #send: Send
+  readonly #send: SendApiCall
   readonly #startMs: number
   readonly #armed = new Set<WriteFault>()
   /** By path, the patch that releases each lock which the client wrote. */
@@ -127,7 +127,7 @@ export class FaultProxy extends EventEmitter<{
   #inFlight = 0
   #writtenRevision = 0
 
-  constructor(clock: Clock, send: Send) {
+  constructor(clock: Clock, send: SendApiCall) {
     super()
     this.#clock = clock
     this.#send = send

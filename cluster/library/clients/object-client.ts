@@ -2,7 +2,7 @@
 import type { Resource } from '../../../lib/api/kind.ts'
 import { trusted } from '../../../lib/api/meta/json.ts'
 import type {
-  ApiClient as InternalClient,
+  ComponentClient as InternalClient,
   ApiObject,
   ResourceClient,
   WatchOptions,

@@ -7,7 +7,7 @@ import { type Clock, livenessClock, type Timer } from '../../../lib/platform/clo
 import { deferred } from '../../../lib/platform/async/deferred.ts'
 import { createNodeProcesses } from '../../../lib/platform/node/processes.ts'
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
-import type { Send } from '../backend.ts'
+import type { SendApiCall } from '../backend.ts'
 import { clientOver } from './connection.ts'
 import { createControllerContext } from './controller-context.ts'
 import type { ControllerContext } from './types.ts'
@@ -90,7 +90,11 @@ function isRunnable(pid: string): boolean {
  */
 export function startFunction(
   setUp: (context: ControllerContext) => unknown,
-  { platform, send, log }: { readonly platform: ClientPlatform; readonly send: Send; readonly log: Log },
+  {
+    platform,
+    send,
+    log,
+  }: { readonly platform: ClientPlatform; readonly send: SendApiCall; readonly log: Log },
 ): RunningProgram {
   const owner = { name: 'controller', isAlive: true, isPaused: false }
   const exit = deferred<string>()

@@ -11,7 +11,7 @@ import type { ClusterState, Invariant } from './types.ts'
 
 const allKeys = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) }
 
-export interface Change {
+export interface ObservedChange {
   readonly type: 'created' | 'updated' | 'deleted'
   readonly object: ApiObject
   readonly previous: ApiObject | undefined
@@ -29,7 +29,7 @@ export class InvariantViolation extends Error {
   }
 }
 
-export class StateObserver extends EventEmitter<{ change: [change: Change] }> {
+export class StateObserver extends EventEmitter<{ change: [change: ObservedChange] }> {
   /** The first violation, or the error that ended the watch. */
   failure: Error | undefined
   /** The revision of the last change that was checked. After a violation, that change caused it. */
@@ -99,7 +99,7 @@ export class StateObserver extends EventEmitter<{ change: [change: Change] }> {
     }
   }
 
-  #apply(type: 'put' | 'delete', kv: KeyValue): Change | undefined {
+  #apply(type: 'put' | 'delete', kv: KeyValue): ObservedChange | undefined {
     const key = Buffer.from(kv.key).toString()
     const previous = this.#objects.get(key)
     if (type === 'delete') {

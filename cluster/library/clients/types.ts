@@ -2,7 +2,7 @@
 import type { Resource } from '../../../lib/api/kind.ts'
 import type {
   ApiObject,
-  ApiClient as InternalClient,
+  ComponentClient as InternalClient,
   ResourceClient,
   SelectorOptions,
   WatchEvent,

@@ -10,7 +10,7 @@ import { termRecordOf } from '../../../lib/api/coordination/leader-term.ts'
 import { trusted } from '../../../lib/api/meta/json.ts'
 import type { Lease } from '../../../lib/api/types.ts'
 import type { EventLoop } from '../../../lib/platform/sim/event-loop.ts'
-import { decodeText } from '../../../lib/platform/encoding/text-encoding.ts'
+import { decodeTextFile } from '../../../lib/platform/encoding/text-encoding.ts'
 import type { StoreClient, TxnRequest } from '../../../store/client/index.ts'
 
 const ownLease =
@@ -57,7 +57,7 @@ export class ChangeObserver {
     for (const operation of success) {
       if (operation.type !== 'put' && operation.type !== 'delete') continue
       const effect = this.#effectOf(
-        decodeText(operation.key),
+        decodeTextFile(operation.key),
         operation.type === 'put' ? operation.value : undefined,
       )
       if (effect === 'disturbance') this.#loop.noteDisturbance()
@@ -72,7 +72,7 @@ export class ChangeObserver {
     // A node without a simulated kubelet gets its heartbeats from the test, which can stop at any time.
     if (node !== undefined && (!this.#nodes.has(node) || value === undefined)) return 'disturbance'
     if (!ownLease.test(key)) return heartbeatRules.test(key) ? 'disturbance' : 'change'
-    const lease = value && trusted<Lease>(JSON.parse(decodeText(value)))
+    const lease = value && trusted<Lease>(JSON.parse(decodeTextFile(value)))
     const holder = `${lease?.spec?.holderIdentity} ${termRecordOf(lease)?.id}`
     if (this.#holders.get(key) === holder) return 'routine'
     if (lease) this.#holders.set(key, holder)

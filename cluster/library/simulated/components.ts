@@ -2,7 +2,7 @@
 import type { Features } from '../../../lib/api/features.ts'
 import { type Apiserver, type ApiserverConfig, startApiserver } from '../../../apiserver/index.ts'
 import {
-  type ApiClient,
+  type ComponentClient,
   createAccountClients,
   createApiClient,
   type PooledApiClient,
@@ -32,7 +32,7 @@ export interface Placement {
    */
   readonly networkPolicyAddress?: Address | undefined
   /** Wraps or replaces each API client. `account` is set for the client of a controller. */
-  readonly wrap?: (client: ApiClient, account?: string) => ApiClient
+  readonly wrap?: (client: ComponentClient, account?: string) => ComponentClient
 }
 
 /** Short Leases, so that leadership changes within a run of a few seconds. */
@@ -54,7 +54,7 @@ export function simApiClient(
   placement: Omit<Placement, 'name'>,
   tls: TlsIdentity,
   userAgent: string,
-): ApiClient {
+): ComponentClient {
   const client = connect(placement, tls, userAgent)
   return placement.wrap?.(client) ?? client
 }
@@ -111,7 +111,7 @@ export function startSimControllers(
     certificateAuthority: clusterCa,
     userAgent,
   })
-  const clientOf = (account: string): ApiClient => wrap(accounts.for(account), account)
+  const clientOf = (account: string): ComponentClient => wrap(accounts.for(account), account)
   return startControllerManager(platform, {
     identity,
     features: placement.features,
@@ -139,7 +139,7 @@ export function startSimScheduler(placement: Placement): ReturnType<typeof start
 
 /** Containers survive a kubelet restart, so pass a platform that outlives the kubelet's. */
 export function createSimNodeHost(hardware: Platform, nodeName: string): NodeHost {
-  return createFakeNodeHost(hardware, { podCidr: podCidrOf(nodeName) })
+  return createFakeNodeHost(hardware, { podCidr: simulatedPodCidrOf(nodeName) })
 }
 
 /** Without a `port` the kubelet serves nothing: no logs, no stats and no volume provisioning. */
@@ -153,7 +153,7 @@ export function startSimKubelet(placement: Placement, host: NodeHost, port?: num
     rootDir: '/var/lib/kubelet',
     address: `10.0.1.${nodeName.slice(1)}`,
     port,
-    podCidr: podCidrOf(nodeName),
+    podCidr: simulatedPodCidrOf(nodeName),
     clusterDomain: 'cluster.local',
     serverTls: identity,
     nodeLabels: {},
@@ -162,6 +162,6 @@ export function startSimKubelet(placement: Placement, host: NodeHost, port?: num
   return startKubelet(platform, config, host)
 }
 
-export function podCidrOf(nodeName: string): string {
+export function simulatedPodCidrOf(nodeName: string): string {
   return `10.244.${nodeName.slice(1)}.0/24`
 }

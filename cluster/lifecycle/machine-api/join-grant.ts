@@ -6,7 +6,7 @@ import { defined } from '../../../lib/platform/assert.ts'
 import type { Files } from '../../../lib/platform/files.ts'
 import { planCertificates, rootCredentialFiles } from '../../state/pki/certificate-plan.ts'
 import type { PkiFiles } from '../../state/pki/certificate-store.ts'
-import { clusterPaths, type MachineRecord, settingsOf } from '../../definition/cluster-file.ts'
+import { clusterPaths, type MachineRecord, clusterSettingsOf } from '../../definition/cluster-file.ts'
 import { type PlanOptions, replan } from '../../definition/cluster-plan.ts'
 import { mapInputFiles, nodeArgsOf } from '../../definition/extra-args.ts'
 import type { FoundCluster } from '../../state/directory/location.ts'
@@ -15,7 +15,7 @@ import { machineShape } from '../../machines/machine-options.ts'
 
 type FileSettings = Pick<PlanOptions, 'etcd' | 'schedulerConfig' | 'nodeSettings' | 'extraArgs'>
 
-export interface Discovery {
+export interface JoinDiscovery {
   readonly certificate: string
   readonly clientAddress: string
   /** Identifies the cluster when a rotation or a restore has changed its CA. */
@@ -37,7 +37,7 @@ export function grantFor(files: Files, { cluster, dir }: FoundCluster, machine: 
   const { createdAt, basePort, registry, token, etcd } = cluster
   const isControlPlane = machine.role === 'control-plane'
   const settings = {
-    ...settingsOf(cluster),
+    ...clusterSettingsOf(cluster),
     // Any address but 0.0.0.0 belongs to this machine alone, so the new one must not publish on it.
     publishAddress: cluster.publishAddress === '0.0.0.0' ? cluster.publishAddress : undefined,
     nodeIdentities: undefined,

@@ -7,7 +7,7 @@ import { CliError, describeError } from '../../../lib/component/cli-error.ts'
 import { nodeCidrOf, podCidrOf } from '../../definition/address-ranges.ts'
 import { type ClusterFile, clusterPaths, readClusterFile } from '../../definition/cluster-file.ts'
 import { planCluster, replan } from '../../definition/cluster-plan.ts'
-import { lockDirectory, prepareDirectory } from '../../state/directory/directory.ts'
+import { lockClusterDirectory, prepareDirectory } from '../../state/directory/directory.ts'
 import type { ClusterPlatform } from '../../host/cluster-platform.ts'
 import { chooseRuntime } from '../../host/prerequisites.ts'
 import { removeNodes } from '../../network/node-cleanup.ts'
@@ -22,9 +22,9 @@ import { killOrphans } from '../../host/orphans.ts'
 import { claimNodes } from '../../host/ownership.ts'
 import { version } from '../../version.ts'
 import { defineAddress } from '../../machines/address-change.ts'
-import { type Discovery, type JoinGrant, mapSettingFiles } from './join-grant.ts'
+import { type JoinDiscovery, type JoinGrant, mapSettingFiles } from './join-grant.ts'
 import { parseJoinToken, pinOf } from '../../machines/join-token.ts'
-import { digestOf, isSameMachine } from '../../definition/machine-list.ts'
+import { hexDigestOf, isSameMachine } from '../../definition/machine-list.ts'
 import { machineSecret, openMachineClient } from '../../machines/machine-client.ts'
 import { isLocalAddress, requireLocalAddress, requireRootRuntime } from '../../machines/machine-options.ts'
 
@@ -47,7 +47,7 @@ export async function enroll(platform: ClusterPlatform, shell: Shell, options: J
   const { pin } = parseJoinToken(options.token)
   const discovery = await discover(platform, options, pin)
   prepareDirectory(platform.files, dir)
-  const lock = lockDirectory(platform, { dir, name })
+  const lock = lockClusterDirectory(platform, { dir, name })
   try {
     await killOrphans(platform, dir)
     await settleRebuild({ platform, dir }, { ...options, platform })
@@ -95,7 +95,11 @@ async function requestGrant(
   {
     discovery,
     ...own
-  }: { readonly discovery: Discovery; readonly address: string; readonly formerNumber: number | undefined },
+  }: {
+    readonly discovery: JoinDiscovery
+    readonly address: string
+    readonly formerNumber: number | undefined
+  },
 ): Promise<JoinGrant> {
   const { dir, server, token: credential, timeoutMs } = options
   const tls = { certificateAuthority: discovery.certificate }
@@ -109,7 +113,7 @@ async function requestGrant(
     ...own,
     nodeName: options.nodeName,
     version,
-    secretDigest: digestOf(platform.crypto, machineSecret(platform, dir)),
+    secretDigest: hexDigestOf(platform.crypto, machineSecret(platform, dir)),
   }
   try {
     return await client.call<JoinGrant>(server.host, '/join', request, { timeoutMs })
@@ -125,7 +129,7 @@ async function discover(
   platform: Platform,
   { server, timeoutMs }: JoinOptions,
   pin: string,
-): Promise<Discovery> {
+): Promise<JoinDiscovery> {
   const client = openMachineClient(platform, {
     tls: { isUnverified: true },
     port: server.port,
@@ -133,7 +137,7 @@ async function discover(
     connectTimeoutMs: timeoutMs,
   })
   try {
-    const { certificate: text, ...others } = await client.call<Discovery>(
+    const { certificate: text, ...others } = await client.call<JoinDiscovery>(
       server.host,
       '/discover',
       {},

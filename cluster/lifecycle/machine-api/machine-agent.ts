@@ -7,15 +7,15 @@ import { DeadlineExceeded, livenessClock, sleep } from '../../../lib/platform/cl
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { type StoreClient, StoreError } from '../../../store/client/index.ts'
 import { CliError, describeError } from '../../../lib/component/cli-error.ts'
-import { isWorker, type MachineRecord, type Registry } from '../../definition/cluster-file.ts'
+import { isWorker, type MachineRecord, type MachineRegistry } from '../../definition/cluster-file.ts'
 import { replan } from '../../definition/cluster-plan.ts'
 import { openStoreOf } from '../../state/store/open-store.ts'
 import { stopPods } from '../../network/node-cleanup.ts'
 import { ManagedCluster } from '../../operations/managed-cluster.ts'
-import type { Problem } from '../../../lib/component/problem.ts'
+import type { ReportedProblem } from '../../../lib/component/problem.ts'
 import { readRotation } from '../../state/pki/rotation-file.ts'
 import { progressOf } from '../../definition/rotation-goal.ts'
-import { membersOf } from '../../state/store/store-members.ts'
+import { memberAddressesOf } from '../../state/store/store-members.ts'
 import type { RemoteMachines, RemoteState } from '../../supervisor/remote-machines.ts'
 import { version } from '../../version.ts'
 import { type MachineClient, machineClientOf } from '../../machines/machine-client.ts'
@@ -26,14 +26,14 @@ import {
   newerRegistry,
   removedError,
   updateRegistry,
-  withContact,
+  withRunningMachine,
 } from '../../definition/machine-list.ts'
 import { type MachineReport, Reports } from '../../machines/reports.ts'
 
-export interface HeartbeatResponse {
+export interface MachineHeartbeatResponse {
   readonly report: MachineReport
   /** Sent only if this registry is newer than the caller's. */
-  readonly registry?: Registry | undefined
+  readonly registry?: MachineRegistry | undefined
 }
 
 const heartbeatMs = 1_000
@@ -53,7 +53,7 @@ export class MachineAgent implements RemoteMachines {
   readonly #timeoutsMs = new Map<number, number>()
   #store: { readonly key: string; readonly client: StoreClient } | undefined
   #noting: Promise<void> | undefined
-  #newest: Registry | undefined
+  #newest: MachineRegistry | undefined
   #appliedVersion = 0
   #isUnlisted = false
   /** The machine that has refused this one as removed. */
@@ -80,7 +80,7 @@ export class MachineAgent implements RemoteMachines {
 
   startHeartbeats(): void {
     const managed = this.#managed
-    const onFailure: Problem = {
+    const onFailure: ReportedProblem = {
       code: 'machine-sync-failed',
       severity: 'warning',
       message: 'this machine is out of sync with the cluster',
@@ -188,10 +188,13 @@ export class MachineAgent implements RemoteMachines {
     await Promise.all(peers.map(send))
   }
 
-  async changeRegistry(change: (registry: Registry) => Registry, timeoutMs?: number): Promise<void> {
+  async changeRegistry(
+    change: (registry: MachineRegistry) => MachineRegistry,
+    timeoutMs?: number,
+  ): Promise<void> {
     const { platform, cluster } = this.#managed
     // A client for the old members could reach the store that a recovery has abandoned.
-    const key = JSON.stringify([cluster.token, membersOf(cluster)])
+    const key = JSON.stringify([cluster.token, memberAddressesOf(cluster)])
     if (this.#store?.key !== key) {
       const obsolete = this.#store
       this.#store = { key, client: openStoreOf(platform, this.#managed) }
@@ -207,12 +210,12 @@ export class MachineAgent implements RemoteMachines {
    */
   noteContact(machine: MachineRecord): void {
     const { registry } = this.#managed.cluster
-    if (registry === undefined || withContact(registry, machine) === registry || this.#noting) return
-    this.#noting = Promise.allSettled([this.changeRegistry((current) => withContact(current, machine))]).then(
-      () => {
-        this.#noting = undefined
-      },
-    )
+    if (registry === undefined || withRunningMachine(registry, machine) === registry || this.#noting) return
+    this.#noting = Promise.allSettled([
+      this.changeRegistry((current) => withRunningMachine(current, machine)),
+    ]).then(() => {
+      this.#noting = undefined
+    })
   }
 
   async close(): Promise<void> {
@@ -223,7 +226,7 @@ export class MachineAgent implements RemoteMachines {
   async #readRegistry(): Promise<void> {
     const { machine, isRemoved } = this.#managed.cluster
     if (machine === undefined || isRemoved) return
-    await this.changeRegistry((registry) => withContact(registry, machine)).catch((error: unknown) => {
+    await this.changeRegistry((registry) => withRunningMachine(registry, machine)).catch((error: unknown) => {
       // An unavailable store is reported as a lost quorum.
       if (!(error instanceof StoreError)) throw error
     })
@@ -271,7 +274,7 @@ export class MachineAgent implements RemoteMachines {
     }
     const timeoutMs = this.#timeoutsMs.get(peer.number) ?? heartbeatTimeoutMinMs
     try {
-      const { report, registry } = await this.#client.call<HeartbeatResponse>(
+      const { report, registry } = await this.#client.call<MachineHeartbeatResponse>(
         peer.address,
         '/heartbeat',
         sent,
@@ -295,7 +298,7 @@ export class MachineAgent implements RemoteMachines {
   }
 
   /** Takes over a newer registry, and leaves the cluster if that does not list this machine. */
-  async adopt(registry: Registry | undefined): Promise<void> {
+  async adopt(registry: MachineRegistry | undefined): Promise<void> {
     const { cluster } = this.#managed
     if (newerRegistry(cluster.registry, registry) === cluster.registry) return
     if (registry?.machines.some((one) => isSameMachine(one, cluster.machine)))

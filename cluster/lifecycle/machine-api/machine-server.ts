@@ -16,19 +16,19 @@ import { messageOf } from '../../../lib/platform/assert.ts'
 import { formatAddress, type HttpRequest, type HttpResponse } from '../../../lib/platform/network.ts'
 import type { Component } from '../../../lib/platform/platform.ts'
 import { CliError, errorObject } from '../../../lib/component/cli-error.ts'
-import type { MachineRecord, Registry } from '../../definition/cluster-file.ts'
+import type { MachineRecord, MachineRegistry } from '../../definition/cluster-file.ts'
 import { machineApiPort } from '../../definition/cluster-plan.ts'
 import { nodeNameProblem } from '../../definition/node-identity.ts'
 import { ManagedCluster } from '../../operations/managed-cluster.ts'
 import { renewingIdentity } from '../../state/pki/identities.ts'
 import { readRotation } from '../../state/pki/rotation-file.ts'
 import { parseAct, readJson } from '../../supervisor/control-requests.ts'
-import { act } from '../../supervisor/fault-commands.ts'
+import { runFaultCommand } from '../../supervisor/fault-commands.ts'
 import { version } from '../../version.ts'
-import { type Discovery, grantFor, issueWorkerCertificates, type JoinGrant } from './join-grant.ts'
-import { recordOf, requireUnrevoked, verifyJoinToken } from '../../machines/join-token.ts'
-import { digestOf, hasSecret, withMachine } from '../../definition/machine-list.ts'
-import { type HeartbeatResponse, MachineAgent } from './machine-agent.ts'
+import { type JoinDiscovery, grantFor, issueWorkerCertificates, type JoinGrant } from './join-grant.ts'
+import { tokenRecordOf, requireUnrevoked, verifyJoinToken } from '../../machines/join-token.ts'
+import { hexDigestOf, hasSecret, withMachine } from '../../definition/machine-list.ts'
+import { type MachineHeartbeatResponse, MachineAgent } from './machine-agent.ts'
 import { isMachineAddress } from '../../machines/machine-options.ts'
 import type { MachineReport } from '../../machines/reports.ts'
 import { jsonResponse } from '../../../lib/platform/connections/http-responses.ts'
@@ -84,12 +84,12 @@ async function route(managed: ManagedCluster, agent: MachineAgent, request: Http
       certificate: platform.files.readText(`${paths.pki}/store-ca.crt`),
       clientAddress: request.remote.host,
       createdAt: managed.cluster.createdAt,
-    } satisfies Discovery
+    } satisfies JoinDiscovery
   if (managed.cluster.isRemoved) throw new Error('it has been removed from the cluster')
   if (request.url === '/join') return admit(managed, agent, credential, body)
 
   const { registry } = managed.cluster
-  const digest = digestOf(platform.crypto, credential)
+  const digest = hexDigestOf(platform.crypto, credential)
   // A machine that was admitted again runs as the removed one until it has installed its grant, so its
   // `sinceVersion` must match too.
   const since = valueAt(body, ['sinceVersion'])
@@ -111,10 +111,10 @@ async function route(managed: ManagedCluster, agent: MachineAgent, request: Http
     return {
       report: agent.report(),
       registry: isCallerBehind ? registry : undefined,
-    } satisfies HeartbeatResponse
+    } satisfies MachineHeartbeatResponse
   }
   if (caller.role === 'control-plane' && request.url === '/registry') {
-    await agent.adopt(valueAt(body, ['registry']) as Registry) // unsafe: as in its heartbeat responses
+    await agent.adopt(valueAt(body, ['registry']) as MachineRegistry) // unsafe: as in its heartbeat responses
     return {}
   }
   if (caller.role === 'control-plane' && request.url === '/rotation') {
@@ -129,7 +129,7 @@ async function route(managed: ManagedCluster, agent: MachineAgent, request: Http
     return (await import('../../operations/operations.ts')).runRequest(managed, body)
   if (caller.role === 'control-plane' && request.url === '/act') {
     const { action, target } = parseAct(body)
-    return act(managed.supervisor, action, target)
+    return runFaultCommand(managed.supervisor, action, target)
   }
   throw new CliError({ code: 'E_PERMISSION', message: `a ${caller.role} machine cannot call ${request.url}` })
 }
@@ -155,7 +155,7 @@ async function admit(
   if (field('version') !== version)
     throw new Error(`this machine runs Skedia ${version}; install that release on the new one`)
   await agent.changeRegistry((registry) => {
-    requireUnrevoked(registry, recordOf(managed.platform.crypto, token))
+    requireUnrevoked(registry, tokenRecordOf(managed.platform.crypto, token))
     return withMachine(registry, { role, address, secretDigest, nodeName }, valueAt(body, ['formerNumber']))
   }, admissionTimeoutMs)
   const machine = managed.cluster.registry?.machines.find(

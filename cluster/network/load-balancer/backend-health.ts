@@ -11,7 +11,7 @@ import { assert, unreachable } from '../../../lib/platform/assert.ts'
 import { deadlinesMs, silencesMs } from '../../../lib/platform/timeouts/liveness.ts'
 import { stretchMs } from '../../../lib/platform/timeouts/slowdown.ts'
 
-export type Health =
+export type BackendHealth =
   | { readonly kind: 'unknown' }
   /** Every health check since `sinceMs` has passed in time, the last one at `checkedMs`. */
   | { readonly kind: 'ready'; readonly sinceMs: number; readonly checkedMs: number }
@@ -33,7 +33,7 @@ export type HealthEvent =
   | { readonly kind: 'refused'; readonly startMs: number; readonly reason: string }
   | { readonly kind: 'evicted' }
 
-export function step(health: Health, event: HealthEvent): Health {
+export function stepHealth(health: BackendHealth, event: HealthEvent): BackendHealth {
   switch (event.kind) {
     case 'passed':
       return {
@@ -59,16 +59,16 @@ export function step(health: Health, event: HealthEvent): Health {
   }
 }
 
-function isFailing(health: Health): health is Failing {
+function isFailing(health: BackendHealth): health is Failing {
   return health.kind !== 'unknown' && health.kind !== 'ready'
 }
 
-export interface Circumstances {
+export interface HealthContext {
   readonly nowMs: number
   readonly slowdown: number
   /** How long a backend must have failed before it can be evicted. */
   readonly timeoutMs: number
-  readonly backends: readonly Health[]
+  readonly backends: readonly BackendHealth[]
   /** When the backend last sent anything to a client. */
   readonly lastDataMs: number
   /** Whether the backend's process may be computing, or waiting for a CPU. */
@@ -76,7 +76,7 @@ export interface Circumstances {
 }
 
 /** Whether to close the connections of a backend, so that its clients move to another. */
-export function shouldEvict(health: Health, circumstances: Circumstances): boolean {
+export function shouldEvict(health: BackendHealth, circumstances: HealthContext): boolean {
   if (!isFailing(health)) return false
   const { nowMs, slowdown, timeoutMs, backends, lastDataMs, mayBeBusy } = circumstances
   /** Whether one timeout and `moreMs` have passed since `startMs`. */

@@ -1,7 +1,7 @@
 /** The load balancer's backends: their state, and the choice of one for each connection. */
 import { type Deferred, deferred } from '../../../lib/platform/async/deferred.ts'
 import { type Address, formatAddress } from '../../../lib/platform/network.ts'
-import { type Health, type HealthEvent, step } from './backend-health.ts'
+import { type BackendHealth, type HealthEvent, stepHealth } from './backend-health.ts'
 
 /**
  * The health checks of a ready backend pause while there are no clients, so that an idle cluster stays idle.
@@ -13,7 +13,7 @@ type Checks =
   | { readonly kind: 'resuming'; readonly result: Deferred<void> }
   | { readonly kind: 'removed' }
 
-export class Backend {
+export class BalancedServer {
   readonly address: Address
   readonly name: string
   /** A close function for each open connection. */
@@ -26,7 +26,7 @@ export class Backend {
   lastCheckTookMs = 0
   /** The newest connection has had no response yet. */
   hasIgnoredConnection = false
-  #health: Health = { kind: 'unknown' }
+  #health: BackendHealth = { kind: 'unknown' }
   #checks: Checks = { kind: 'running' }
 
   constructor(address: Address) {
@@ -34,7 +34,7 @@ export class Backend {
     this.name = formatAddress(address)
   }
 
-  get health(): Health {
+  get health(): BackendHealth {
     return this.#health
   }
 
@@ -48,7 +48,7 @@ export class Backend {
   }
 
   record(event: HealthEvent): void {
-    this.#health = step(this.#health, event)
+    this.#health = stepHealth(this.#health, event)
     if (this.#checks.kind === 'resuming') this.#setChecks({ kind: 'running' })
   }
 
@@ -95,7 +95,7 @@ export class Backend {
   }
 }
 
-const order: Readonly<Record<Health['kind'], number>> = {
+const order: Readonly<Record<BackendHealth['kind'], number>> = {
   ready: 0,
   unknown: 1,
   unready: 2,
@@ -104,7 +104,7 @@ const order: Readonly<Record<Health['kind'], number>> = {
 }
 
 export class BackendPool {
-  backends: readonly Backend[] = []
+  backends: readonly BalancedServer[] = []
   readonly #preferredHost: string | undefined
   #turn = 0
 
@@ -128,9 +128,9 @@ export class BackendPool {
    * The backends in order of preference: by state, then fewest connections, then round-robin. Dead backends
    * are still tried last, because they may have restarted since the last check.
    */
-  candidates(): readonly Backend[] {
+  candidates(): readonly BalancedServer[] {
     this.#turn += 1
-    const distance = ({ address }: Backend) => Number(address.host !== this.#preferredHost)
+    const distance = ({ address }: BalancedServer) => Number(address.host !== this.#preferredHost)
     const count = this.backends.length
     const turned = this.backends.map((_, index) => this.backends[(index + this.#turn) % count])
     return turned

@@ -9,7 +9,7 @@ import { stretched, stretchMs } from '../../../lib/platform/timeouts/slowdown.ts
 import { fetchText } from '../../../lib/platform/connections/http-text.ts'
 import type { AdaptiveTimeout } from './adaptive-timeout.ts'
 import { shouldEvict } from './backend-health.ts'
-import type { Backend } from './backend-pool.ts'
+import type { BalancedServer } from './backend-pool.ts'
 import { hasStopped, type ObservedBackend } from './stopped-backend.ts'
 
 export interface BackendWatch extends ObservedBackend {
@@ -68,7 +68,7 @@ export async function watchBackend(
  * Waits for the next health check. The wait ends early if a client's request is unanswered. Such requests are
  * looked for only if a client has sent something recently, so an idle backend costs no extra timer.
  */
-async function untilCheckIsDue(clock: Clock, backend: Backend, signal: AbortSignal): Promise<void> {
+async function untilCheckIsDue(clock: Clock, backend: BalancedServer, signal: AbortSignal): Promise<void> {
   const looks = clock.monotonicMs() - backend.lastRequestMs < silencesMs.requests ? 5 : 1
   for (let look = 0; look < looks; look += 1) {
     await sleep(clock, silencesMs.watches / looks, signal)
@@ -177,7 +177,7 @@ function recordLatency({ backend, timeout }: BackendWatch, tookMs: number): void
   backend.lastCheckTookMs = tookMs
 }
 
-function evict(log: WatchPlatform['log'], backend: Backend): void {
+function evict(log: WatchPlatform['log'], backend: BalancedServer): void {
   const { name, health, connections } = backend
   if (connections.size > 0)
     log.info(`closing the connections of ${name}`, { state: health.kind, count: connections.size })

@@ -1,10 +1,10 @@
 /** Chooses among the endpoints of a published port: in turn, or by the client's session affinity. */
 import type { Clock } from '../../../lib/platform/clock.ts'
-import type { Endpoint, PublishedPort } from './published-ports.ts'
+import type { PublishedEndpoint, PublishedPort } from './published-ports.ts'
 import type { SilentNodes } from './silent-nodes.ts'
 
 /** The endpoint to which each client is bound. A key is `<id of the port> <client address>`. */
-export type Affinities = readonly (readonly [string, Endpoint])[]
+export type Affinities = readonly (readonly [string, PublishedEndpoint])[]
 
 /** With more clients than this, the client that was seen least recently loses its affinity. */
 const clientsMax = 4_096
@@ -16,7 +16,7 @@ export class EndpointChooser {
   /** The round-robin position of each port. */
   readonly #turns = new WeakMap<PublishedPort, number>()
   /** The clients that have session affinity, with the least recently seen one first. */
-  readonly #clients = new Map<string, { readonly endpoint: Endpoint; readonly usedMs: number }>()
+  readonly #clients = new Map<string, { readonly endpoint: PublishedEndpoint; readonly usedMs: number }>()
   /** Staggers the first turns, so that a port whose definition was replaced does not always start at 0. */
   #choices = 0
 
@@ -38,7 +38,7 @@ export class EndpointChooser {
   }
 
   /** The endpoints for a new flow, in the order in which to try them. A hostPort prefers its oldest pod. */
-  choose(port: PublishedPort, client: string): readonly Endpoint[] {
+  choose(port: PublishedPort, client: string): readonly PublishedEndpoint[] {
     const targets = this.#nodes.reachable(port.targets)
     const known = this.#clients.get(`${port.id} ${client}`)
     const isBound = known && this.#clock.monotonicMs() - known.usedMs < 1000 * (port.affinitySeconds ?? 0)
@@ -60,14 +60,18 @@ export class EndpointChooser {
    * Fails a client over from an endpoint that did not accept it, and returns the next endpoint to try. If
    * another connection of the same client has moved the client already, the result is that endpoint.
    */
-  leave(port: PublishedPort, client: string, { from, to }: Record<'from' | 'to', Endpoint>): Endpoint {
+  leave(
+    port: PublishedPort,
+    client: string,
+    { from, to }: Record<'from' | 'to', PublishedEndpoint>,
+  ): PublishedEndpoint {
     const bound = port.affinitySeconds && this.#clients.get(`${port.id} ${client}`)?.endpoint
     if (bound && !isSame(bound, from)) return bound
     this.#bind(port, client, to)
     return to
   }
 
-  #bind({ id, affinitySeconds }: PublishedPort, client: string, endpoint: Endpoint): void {
+  #bind({ id, affinitySeconds }: PublishedPort, client: string, endpoint: PublishedEndpoint): void {
     if (affinitySeconds === undefined) return
     const key = `${id} ${client}`
     const before = this.#clients.get(key)?.endpoint
@@ -79,11 +83,11 @@ export class EndpointChooser {
   }
 
   /** Whether an open UDP flow stays with its endpoint. */
-  keeps(port: PublishedPort, endpoint: Endpoint): boolean {
+  keeps(port: PublishedPort, endpoint: PublishedEndpoint): boolean {
     return this.#nodes.reachable(port.serving).some((one) => isSame(one, endpoint))
   }
 }
 
-function isSame(one: Endpoint, other: Endpoint): boolean {
+function isSame(one: PublishedEndpoint, other: PublishedEndpoint): boolean {
   return one.ip === other.ip && one.port === other.port
 }

@@ -4,7 +4,7 @@
  * With `externalTrafficPolicy: Cluster`, a node masquerades what it forwards to another node. So users write
  * ingress policies that admit the nodes' addresses. Such a policy refuses a direct connection from the host.
  */
-import { admitsHost, policyPodOf, type Target } from '../../../addons/proxy/index.ts'
+import { admitsHost, policyPodOf, type ServiceTarget } from '../../../addons/proxy/index.ts'
 import type { NetworkPolicy, Pod } from '../../../lib/api/persisted.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 
@@ -19,7 +19,7 @@ export interface IngressView {
 interface Route {
   readonly protocol: string
   /** `node` is the address of the target's node. */
-  readonly targets: readonly (Target & { readonly node?: string | undefined })[]
+  readonly targets: readonly (ServiceTarget & { readonly node?: string | undefined })[]
   /** The addresses of the nodes through which traffic may enter. */
   readonly gateways: readonly string[]
 }

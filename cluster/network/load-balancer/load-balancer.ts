@@ -19,7 +19,7 @@ import type { Component, Platform } from '../../../lib/platform/platform.ts'
 import { slowdownMax, stretchMs } from '../../../lib/platform/timeouts/slowdown.ts'
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import { AdaptiveTimeout } from './adaptive-timeout.ts'
-import { Backend, BackendPool } from './backend-pool.ts'
+import { BalancedServer, BackendPool } from './backend-pool.ts'
 import { watchBackend } from './backend-watch.ts'
 import type { Activity } from './stopped-backend.ts'
 
@@ -86,8 +86,8 @@ export async function startLoadBalancer(
       if (backend) connections.add(1, { backend: backend.name })
     })
   })
-  const add = (address: Address): Backend => {
-    const backend = new Backend(address)
+  const add = (address: Address): BalancedServer => {
+    const backend = new BalancedServer(address)
     const watch = {
       backend,
       pool,
@@ -177,7 +177,7 @@ async function proxyConnection(
   pool: BackendPool,
   client: ByteConnection,
   signal: AbortSignal,
-): Promise<Backend | undefined> {
+): Promise<BalancedServer | undefined> {
   await pool.refresh()
   const dialled = await dial(platform, pool, signal)
   if (dialled === undefined) {
@@ -215,7 +215,7 @@ async function dial(
   platform: LoadBalancerPlatform,
   pool: BackendPool,
   signal: AbortSignal,
-): Promise<{ backend: Backend; upstream: ByteConnection } | undefined> {
+): Promise<{ backend: BalancedServer; upstream: ByteConnection } | undefined> {
   const slowdown = platform.clock.slowdown()
   const deadlineMs = platform.clock.monotonicMs() + stretchMs(dialWindowMs, slowdown)
   while (!signal.aborted && platform.clock.monotonicMs() < deadlineMs) {

@@ -5,14 +5,14 @@ import { pods } from '../../../lib/api/core/pod.ts'
 import { services } from '../../../lib/api/core/service.ts'
 import { endpointSlices } from '../../../lib/api/discovery/endpoint-slice.ts'
 import { networkPolicies } from '../../../lib/api/networking/network-policy.ts'
-import { sliceOf } from '../../../addons/proxy/testing/objects.ts'
+import { proxyTestSlice } from '../../../addons/proxy/testing/objects.ts'
 import type { Node, Pod, Service, Unsaved } from '../../../lib/api/persisted.ts'
 import { persisted } from '../../../lib/api/testing/persisted-meta.ts'
 import { createEventRecorder, createInformers } from '../../../lib/client/index.ts'
 import { TestWorld } from '../../../lib/client/testing/world.ts'
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import { startPortPublisher } from './port-publisher.ts'
-import { balancersOf, nameOf, permits, portClaims } from './published-ports.ts'
+import { balancersOf, publishedPortName, permits, portClaims } from './published-ports.ts'
 
 const serviceOf = (name: string, nodePort: number, protocol = 'TCP'): Service =>
   persisted<Unsaved<Service>>({
@@ -223,7 +223,7 @@ void t.test(
 void t.test('SCTP and the load balancers of other classes are not published', async (t) => {
   const others = [serviceOf('b', 30001, 'UDP'), serviceOf('c', 30002, 'SCTP')]
   const all = [balancerOf('a', 30001, { loadBalancerClass: 'example.com/other' }), ...others]
-  t.same(portsOf('127.0.0.1', all).map(nameOf), ['127.0.0.1:30001/TCP', '127.0.0.1:30001/UDP'])
+  t.same(portsOf('127.0.0.1', all).map(publishedPortName), ['127.0.0.1:30001/TCP', '127.0.0.1:30001/UDP'])
 })
 
 void t.test('on all addresses, source ranges and the address of a hostPort still apply', async (t) => {
@@ -233,8 +233,8 @@ void t.test('on all addresses, source ranges and the address of a hostPort still
       ['192.0.2.7', '198.51.100.7', '127.0.0.1'].map((client) => permits(port, client)),
       [true, false, true],
     )
-  t.same(portsOf('0.0.0.0', [], [podWith('127.0.0.1')]).map(nameOf), ['127.0.0.1:81/TCP'])
-  t.same(portsOf('0.0.0.0', [], [podWith('')]).map(nameOf), ['0.0.0.0:81/TCP'])
+  t.same(portsOf('0.0.0.0', [], [podWith('127.0.0.1')]).map(publishedPortName), ['127.0.0.1:81/TCP'])
+  t.same(portsOf('0.0.0.0', [], [podWith('')]).map(publishedPortName), ['0.0.0.0:81/TCP'])
 })
 
 const clusterIP = '10.96.0.7'
@@ -249,7 +249,7 @@ void t.test(
       ...balancerOf('a', 0, { clusterIP }),
       status: { loadBalancer: { ingress: [{ ip: '10.64.128.1' }] } },
     }
-    const slices = [sliceOf('a', [onN1, { ...onN2, ready: false }])]
+    const slices = [proxyTestSlice('a', [onN1, { ...onN2, ready: false }])]
     const view = { host: '127.0.0.1', services: [service], slices, nodes: [], pods: [] }
     for (const found of [portClaims(view)[0]?.port, balancersOf(view, '10.64.128.0/17')[0]])
       t.same(
@@ -277,7 +277,7 @@ void t.test("a load balancer's traffic does not enter at an excluded node", asyn
     ['Cluster', nodeOf(2, label), []],
   ] as const) {
     const service = { ...balancerOf('a', 30001, { clusterIP, externalTrafficPolicy }), status }
-    const slices = [sliceOf('a', [onN1, onN2])]
+    const slices = [proxyTestSlice('a', [onN1, onN2])]
     const view = { host: '127.0.0.1', services: [service], slices, nodes: [nodeOf(1, label), n2], pods: [] }
     const [balancer] = balancersOf(view, '10.64.128.0/17')
     t.same(
@@ -296,7 +296,7 @@ void t.test(
     for (const number of [1, 2]) world.api.set(nodes, nodeOf(number))
     for (const host of ['10.64.0.11', '10.64.0.12', onN1.ip]) await greet(world, host, [8080, 30001])
     world.api.set(pods, { ...podWith(''), status: { podIP: onN1.ip } })
-    world.api.set(endpointSlices, sliceOf('a', [onN1]))
+    world.api.set(endpointSlices, proxyTestSlice('a', [onN1]))
     const direct = `${onN1.ip}:8080`
     for (const [externalTrafficPolicy, cidr, port, expected] of [
       ['Cluster', '10.64.0.0/16', 8080, direct],
@@ -322,8 +322,8 @@ void t.test('a client keeps its pod when another appears, and over a restart wit
   for (const host of ['n1', 'n2', onN1.ip, onN2.ip]) await greet(world, host, [8080])
   world.api.set(services, balancerOf('a', 30001, { clusterIP, sessionAffinity: 'ClientIP' }))
   for (const step of [
-    () => world.api.set(endpointSlices, sliceOf('a', [onN2])),
-    () => world.api.set(endpointSlices, sliceOf('a', [onN1, onN2])),
+    () => world.api.set(endpointSlices, proxyTestSlice('a', [onN2])),
+    () => world.api.set(endpointSlices, proxyTestSlice('a', [onN1, onN2])),
     restartWithoutApi,
   ]) {
     await step()
@@ -371,8 +371,8 @@ void t.test(
       await client.close()
       return answer
     }
-    const setEndpoints = (...endpoints: Parameters<typeof sliceOf>[1]) => {
-      world.api.set(endpointSlices, sliceOf('a', endpoints, { protocol: 'UDP' }))
+    const setEndpoints = (...endpoints: Parameters<typeof proxyTestSlice>[1]) => {
+      world.api.set(endpointSlices, proxyTestSlice('a', endpoints, { protocol: 'UDP' }))
       return world.run(500)
     }
     const { spec } = serviceOf('a', 30001, 'UDP')

@@ -23,7 +23,7 @@ import { policyPodOf } from '../../../addons/proxy/index.ts'
 import { BalancerAddresses, type BalancerPlatform } from './balancer-addresses.ts'
 import { type Affinities, EndpointChooser } from './endpoint-chooser.ts'
 import { hasIngressBlock } from './entry-nodes.ts'
-import { openRelay, type RelayPlatform } from './port-relay.ts'
+import { openPortRelay, type RelayPlatform } from './port-relay.ts'
 import {
   addressOf,
   areReplicas,
@@ -31,7 +31,7 @@ import {
   balancersOf,
   isPublished,
   isReady,
-  nameOf,
+  publishedPortName,
   type PortClaim,
   portClaims,
   type PublishedPort,
@@ -221,7 +221,7 @@ class PortPublisher implements Publisher {
     const published = Array.from(this.#open.values(), ({ port }) => port)
     const claims = portClaims(view, published)
     const balancers = balancerCidr ? balancersOf(view, balancerCidr) : []
-    const holders = new Map(claims.toReversed().map((claim) => [nameOf(claim.port), claim]))
+    const holders = new Map(claims.toReversed().map((claim) => [publishedPortName(claim.port), claim]))
     const ports = Array.from(holders.values(), ({ port }) => port)
     this.#lastKnown.write({ host, ports, balancers, affinities: this.#chooser.affinities })
     this.#addresses?.set(balancers)
@@ -232,7 +232,7 @@ class PortPublisher implements Publisher {
     }
     const reported = new Map<string, number>()
     for (const claim of claims) {
-      const holder = holders.get(nameOf(claim.port)) ?? claim
+      const holder = holders.get(publishedPortName(claim.port)) ?? claim
       if (holder === claim) this.#report(claim, await this.#listen(claim.port), reported)
       else if (!claim.isLeaving && !areReplicas(claim.port, holder.port))
         this.#report(claim, conflictWith(holder), reported)
@@ -242,10 +242,10 @@ class PortPublisher implements Publisher {
 
   /** Opens a port, or updates the definition of an open one. If that fails, returns the reason. */
   async #listen(port: PublishedPort): Promise<string | undefined> {
-    const entry = this.#open.get(nameOf(port)) ?? { port }
+    const entry = this.#open.get(publishedPortName(port)) ?? { port }
     entry.port = port
     try {
-      entry.relay ??= await openRelay(
+      entry.relay ??= await openPortRelay(
         this.#platform,
         { current: () => entry.port, chooser: this.#chooser },
         this.#tasks,
@@ -253,7 +253,7 @@ class PortPublisher implements Publisher {
     } catch (error) {
       return reasonOf(error, port)
     }
-    this.#open.set(nameOf(port), entry)
+    this.#open.set(publishedPortName(port), entry)
     return undefined
   }
 
@@ -263,7 +263,10 @@ class PortPublisher implements Publisher {
     reported: Map<string, number>,
   ): void {
     const { events, nodeName } = this.#config
-    const subject = nodeName === undefined ? nameOf(port) : `${nameOf(port)} on the machine of ${nodeName}`
+    const subject =
+      nodeName === undefined
+        ? publishedPortName(port)
+        : `${publishedPortName(port)} on the machine of ${nodeName}`
     const message = problem
       ? `${subject} is not served: ${problem}. Until then, ${alternative}`
       : `${subject} is served`

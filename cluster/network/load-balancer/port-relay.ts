@@ -9,7 +9,7 @@ import {
 import type { Component, Platform } from '../../../lib/platform/platform.ts'
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import type { EndpointChooser } from './endpoint-chooser.ts'
-import { type Endpoint, permits, type PublishedPort } from './published-ports.ts'
+import { type PublishedEndpoint, permits, type PublishedPort } from './published-ports.ts'
 import { splice } from './splice.ts'
 
 export type RelayPlatform = Pick<Platform, 'clock' | 'network' | 'log'>
@@ -29,7 +29,11 @@ const udpIdleMs = 30_000
 const udpFlowsMax = 256
 
 /** Each TCP connection is a task of `connections`. @throws NetworkError if the port cannot be opened */
-export function openRelay(platform: RelayPlatform, route: Route, connections: TaskGroup): Promise<Component> {
+export function openPortRelay(
+  platform: RelayPlatform,
+  route: Route,
+  connections: TaskGroup,
+): Promise<Component> {
   const { protocol, listen } = route.current()
   if (protocol === 'UDP') return relayDatagrams(platform, route)
   return platform.network.listenBytes({
@@ -71,7 +75,7 @@ async function dial(
 }
 
 interface Flow {
-  readonly endpoint: Endpoint
+  readonly endpoint: PublishedEndpoint
   readonly port: Promise<DatagramPort>
   usedMs: number
   timer?: Timer
@@ -139,6 +143,6 @@ async function relayDatagrams(
   }
 }
 
-function addressOf({ ip, port }: Endpoint): Address {
+function addressOf({ ip, port }: PublishedEndpoint): Address {
   return { host: ip, port }
 }

@@ -12,17 +12,17 @@ import type { ServicePort } from '../../../lib/api/types.ts'
 import { isBalancerNode } from '../../../controllers/cloud/index.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { type Address, formatAddress } from '../../../lib/platform/network.ts'
-import { isLoopback } from '../../../lib/platform/host/resolver-file.ts'
+import { isLoopbackAddress } from '../../../lib/platform/host/resolver-file.ts'
 import {
   type BalancedPort,
   protocolOf,
-  type Target,
+  type ServiceTarget,
   type VirtualService,
   virtualServices,
 } from '../../../addons/proxy/index.ts'
 import { entryChooserOf, type IngressView } from './entry-nodes.ts'
 
-export interface Endpoint extends Target {
+export interface PublishedEndpoint extends ServiceTarget {
   /** The address of the endpoint's node. Undefined if the endpoint is not on a real node. */
   readonly node?: string | undefined
 }
@@ -31,9 +31,9 @@ export interface Destination {
   /** Ports with the same id share their clients' session affinity. A hostPort's id names its workload. */
   readonly id: string
   /** The endpoints that get new flows. */
-  readonly targets: readonly Endpoint[]
+  readonly targets: readonly PublishedEndpoint[]
   /** The endpoints that keep their open UDP flows, even if they are terminating and get no new ones. */
-  readonly serving: readonly Endpoint[]
+  readonly serving: readonly PublishedEndpoint[]
   readonly affinitySeconds: number | undefined
   /** The CIDRs of permitted clients. Empty permits all. */
   readonly sourceRanges: readonly string[]
@@ -57,7 +57,7 @@ export interface PortClaim {
 
 export type Balancer = Destination & Omit<BalancedPort, keyof Destination>
 
-export interface ClusterView {
+export interface PublishingInput {
   /** The address to listen on. */
   readonly host: string
   readonly services: readonly Service[]
@@ -75,7 +75,7 @@ export interface ClusterView {
  * leaving come last.
  */
 export function portClaims(
-  view: ClusterView,
+  view: PublishingInput,
   published: readonly PublishedPort[] = [],
 ): readonly PortClaim[] {
   const destinationOf = destinationsIn(view)
@@ -95,7 +95,7 @@ export function portClaims(
 }
 
 /** The ports of the load balancers' addresses. An address outside `cidr` is not this cluster's to divert. */
-export function balancersOf(view: ClusterView, cidr: string): readonly Balancer[] {
+export function balancersOf(view: PublishingInput, cidr: string): readonly Balancer[] {
   const destinationOf = destinationsIn(view, isBalancerNode)
   const all = view.services.filter(isBalanced).flatMap((service) => {
     const address = service.status.loadBalancer?.ingress?.find(({ ip = '' }) => contains(cidr, ip))?.ip
@@ -117,21 +117,23 @@ export function isPublished(service: Service): boolean {
 }
 
 /** The name of a port, such as `127.0.0.1:80/TCP`. */
-export function nameOf({ listen, protocol }: PublishedPort): string {
+export function publishedPortName({ listen, protocol }: PublishedPort): string {
   return `${formatAddress(listen)}/${protocol}`
 }
 
 /** Whether the port's source ranges admit a client. This machine's own programs are always admitted. */
 export function permits({ sourceRanges }: PublishedPort, client: string): boolean {
   return (
-    sourceRanges.length === 0 || isLoopback(client) || sourceRanges.some((range) => contains(range, client))
+    sourceRanges.length === 0 ||
+    isLoopbackAddress(client) ||
+    sourceRanges.some((range) => contains(range, client))
   )
 }
 
 /** Undefined for a simulated node, whose loopback address would lead back to the host. */
 export function addressOf({ status }: Node): string | undefined {
   const address = status.addresses?.find(({ type }) => type === 'InternalIP')?.address
-  return address === undefined || isLoopback(address) ? undefined : address
+  return address === undefined || isLoopbackAddress(address) ? undefined : address
 }
 
 export function isReady({ status }: Node): boolean {
@@ -140,7 +142,7 @@ export function isReady({ status }: Node): boolean {
 
 /** Whether two ports are the same hostPort of one workload, so that either pod will do. */
 export function areReplicas(one: PublishedPort, other: PublishedPort): boolean {
-  return one.kind === 'HostPort' && one.id === other.id && nameOf(one) === nameOf(other)
+  return one.kind === 'HostPort' && one.id === other.id && publishedPortName(one) === publishedPortName(other)
 }
 
 /**
@@ -148,7 +150,7 @@ export function areReplicas(one: PublishedPort, other: PublishedPort): boolean {
  * from those nodes to the pods of all nodes.
  */
 function destinationsIn(
-  { services, slices, nodes, ingress }: ClusterView,
+  { services, slices, nodes, ingress }: PublishingInput,
   isEntry: (node: Node) => boolean = () => true,
 ): (service: Service, port: ServicePort) => Destination {
   // IPv4 comes last and replaces IPv6, so a dual-stack Service is reached over IPv4.
@@ -166,7 +168,7 @@ function destinationsIn(
       )
       .filter(isDefined),
   )
-  const located = (all: readonly Target[] = []) =>
+  const located = (all: readonly ServiceTarget[] = []) =>
     all.map((target) => ({ ...target, node: nodeAt.get(target.ip) }))
   const entries = real.filter(isEntry)
   const excluded = new Set(real.filter((node) => !isEntry(node)).map(addressOf))
@@ -219,7 +221,7 @@ function ofService(
   ]
 }
 
-function ofPod({ host, nodes }: ClusterView, owner: Pod): readonly PortClaim[] {
+function ofPod({ host, nodes }: PublishingInput, owner: Pod): readonly PortClaim[] {
   const { metadata, spec, status } = owner
   const ip = status.podIP
   if (!ip || isPodTerminal(owner)) return []
@@ -234,7 +236,7 @@ function ofPod({ host, nodes }: ClusterView, owner: Pod): readonly PortClaim[] {
         id: workloadOf(owner),
         kind: 'HostPort',
         protocol,
-        listen: { host: isUnbound || isLoopback(host) ? host : '127.0.0.1', port: hostPort },
+        listen: { host: isUnbound || isLoopbackAddress(host) ? host : '127.0.0.1', port: hostPort },
         targets: isPodReady(owner) ? serving : [],
         serving,
         affinitySeconds: undefined,

@@ -5,7 +5,7 @@
 import { NetworkError } from '../../../lib/platform/network.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import type { TaskGroup } from '../../../lib/platform/async/tasks.ts'
-import type { Endpoint } from './published-ports.ts'
+import type { PublishedEndpoint } from './published-ports.ts'
 
 export const probePeriodMs = 1_000
 /** A probe has two attempts, because the first may time out merely because this process had no CPU. */
@@ -38,16 +38,16 @@ export class SilentNodes {
    * Leaves out the endpoints on silent nodes. If all nodes are silent, the fault is more likely on this host,
    * and all endpoints are returned.
    */
-  reachable(endpoints: readonly Endpoint[]): readonly Endpoint[] {
+  reachable(endpoints: readonly PublishedEndpoint[]): readonly PublishedEndpoint[] {
     return this.#without('silent', endpoints)
   }
 
   /** Like `reachable`, but also leaves out the nodes that were silent recently. Use it for new flows. */
-  preferred(endpoints: readonly Endpoint[]): readonly Endpoint[] {
+  preferred(endpoints: readonly PublishedEndpoint[]): readonly PublishedEndpoint[] {
     return this.#without('recovering', this.reachable(endpoints))
   }
 
-  #without(health: Health, endpoints: readonly Endpoint[]): readonly Endpoint[] {
+  #without(health: Health, endpoints: readonly PublishedEndpoint[]): readonly PublishedEndpoint[] {
     if (endpoints.every(({ node }) => node === endpoints[0]?.node)) return endpoints
     const found = endpoints.filter(({ node }) => node === undefined || this.#healthOf(node) !== health)
     return found.length > 0 ? found : endpoints

@@ -9,7 +9,7 @@ import { type Clock, sleep } from '../../../lib/platform/clock.ts'
 import { fetchText } from '../../../lib/platform/connections/http-text.ts'
 import type { HttpClient } from '../../../lib/platform/network.ts'
 import { deadlinesMs } from '../../../lib/platform/timeouts/liveness.ts'
-import type { Backend, BackendPool } from './backend-pool.ts'
+import type { BalancedServer, BackendPool } from './backend-pool.ts'
 
 /**
  * What the process of a backend is doing. `busy`: it computes, or waits for a CPU. `blocked`: it waits for a
@@ -18,7 +18,7 @@ import type { Backend, BackendPool } from './backend-pool.ts'
 export type Activity = 'busy' | 'blocked' | 'idle'
 
 export interface ObservedBackend {
-  readonly backend: Backend
+  readonly backend: BalancedServer
   readonly pool: BackendPool
   readonly newClient: () => HttpClient
   /** Undefined if the process is on another host. */
@@ -44,7 +44,7 @@ export async function hasStopped(
   while (!isIdle()) await sleep(clock, lookEveryMs, signal)
   const client = newClient()
   signal.addEventListener('abort', () => client.close(), { once: true })
-  const responding = new Set<Backend>()
+  const responding = new Set<BalancedServer>()
   for (const each of pool.backends.filter((one) => one === backend || one.health.kind === 'ready')) {
     const request = { url: `https://${each.name}/livez`, timeoutMs: deadlinesMs.request, signal }
     fetchText({ clock }, client, request).then(

@@ -10,7 +10,7 @@ import type { Files } from '../../../lib/platform/files.ts'
 import { type Processes, systemDirectories } from '../../../lib/platform/processes.ts'
 import { clusterPaths } from '../../definition/cluster-file.ts'
 import { quoted } from '../../../lib/platform/encoding/shell-words.ts'
-import { type Command, runTool, tryTool } from '../../host/network-tools.ts'
+import { type ToolCommand, runTool, tryTool } from '../../host/network-tools.ts'
 import { holdUserNamespace, type NamespacePlatform } from '../../host/user-namespace.ts'
 
 /** `run/virtual-host.json` */
@@ -23,7 +23,7 @@ interface VirtualHost {
 
 interface Scope {
   /** Runs its arguments in a new scope. */
-  readonly command: Command
+  readonly command: ToolCommand
   /** The cgroup of the holder's scope. */
   readonly path: string
 }
@@ -56,7 +56,7 @@ export async function ensureVirtualHost(platform: NamespacePlatform, dir: string
   const scoped = await userScopeCommand(platform)
   const isDelegated = scoped !== undefined
   const kinds = ['--user', '--mount', '--net', '--ipc', ...(isDelegated ? ['--cgroup'] : [])]
-  const unshare: Command = ['unshare', ...kinds, '--propagation=slave']
+  const unshare: ToolCommand = ['unshare', ...kinds, '--propagation=slave']
   const holder = await holdUserNamespace(
     platform,
     scoped ? [...scoped, ...delegation, ...unshare] : unshare,
@@ -83,7 +83,7 @@ export async function ensureVirtualHost(platform: NamespacePlatform, dir: string
  * Undefined if systemd delegates no cgroup. From version 258, systemd-run expands variables in a scope's
  * arguments unless it is told not to. Before 254, it does not know that option.
  */
-export async function userScopeCommand(platform: NamespacePlatform): Promise<Command | undefined> {
+export async function userScopeCommand(platform: NamespacePlatform): Promise<ToolCommand | undefined> {
   if (!platform.files.exists(`${cgroupMount}/cgroup.controllers`)) return undefined
   for (const command of [[...inUserScope, '--expand-environment=no'], inUserScope] as const)
     if ((await tryTool(platform, [...command, ...delegation, 'true'])) !== undefined) return command

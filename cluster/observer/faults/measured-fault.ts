@@ -9,7 +9,7 @@ import type { Platform } from '../../../lib/platform/platform.ts'
 import { CliError } from '../../../lib/component/cli-error.ts'
 import type { FoundCluster } from '../../state/directory/location.ts'
 import type { Acted } from '../../supervisor/fault-commands.ts'
-import { apiWriter, storeWriter, type Writer } from './probes.ts'
+import { apiWriter, storeWriter, type ProbeWriter } from './probes.ts'
 import { waitForWrites, type WriteProbe } from '../../../lib/faults/progress/write-probe.ts'
 import { compareWithStored, failoverStatsOf } from '../../../lib/faults/progress/write-record.ts'
 
@@ -56,7 +56,7 @@ export async function measureFault(
     const recovered = await waitForWrites(clock, probes, faultMs, recoveryTimeoutMs)
     await Promise.all(probes.map((probe) => probe.finish(recovered ? 3_000 : 500)))
     await beforeReadBack?.()
-    const figuresOf = async (writer: Writer) => {
+    const figuresOf = async (writer: ProbeWriter) => {
       const { failoverMs, ...counts } = failoverStatsOf(writer.probe.records(), faultMs)
       if (!recovered || failoverMs === undefined)
         return { ...counts, failoverMs: null, lost: [], duplicated: [] }

@@ -17,7 +17,7 @@ import { putSequence, storedWritesOf } from '../../state/store/sequence-writes.t
 /** If the store does not delete the probe's few keys within this time, they are left behind. */
 const cleanUpTimeoutMs = 3_000
 
-export interface Writer {
+export interface ProbeWriter {
   readonly probe: WriteProbe
   /** Reads all writes of this run from the leader. */
   readBack(): Promise<readonly StoredWrite[]>
@@ -26,7 +26,7 @@ export interface Writer {
 }
 
 /** The writer's keys are below `/skedia/probe/<run>/`. */
-export function storeWriter(platform: Platform, found: FoundCluster, run: string): Writer {
+export function storeWriter(platform: Platform, found: FoundCluster, run: string): ProbeWriter {
   const prefix = `/skedia/probe/${run}/`
   const key = new TextEncoder().encode(prefix)
   const range = { key, rangeEnd: prefixEnd(key) }
@@ -47,7 +47,7 @@ export function storeWriter(platform: Platform, found: FoundCluster, run: string
 }
 
 /** Each write creates a ConfigMap in kube-system. */
-export function apiWriter(platform: Platform, found: FoundCluster, run: string): Writer {
+export function apiWriter(platform: Platform, found: FoundCluster, run: string): ProbeWriter {
   const client = platform.network.httpClient({
     tls: clusterIdentity(platform.files, found.dir, 'admin'),
     // A shorter timeout would abandon the handshakes of a slow apiserver, and give it new ones.

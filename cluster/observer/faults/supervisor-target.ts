@@ -1,16 +1,16 @@
-/** The `Target` of a running cluster. Its supervisor applies the faults. */
+/** The `InjectionTarget` of a running cluster. Its supervisor applies the faults. */
 import { injectByAction } from '../../../lib/faults/actions.ts'
 import { impairmentOf, impairThrough } from '../../../lib/faults/impairments/impairment.ts'
-import { type Target, UnsupportedFault } from '../../../lib/faults/target.ts'
+import { type InjectionTarget, UnsupportedFault } from '../../../lib/faults/target.ts'
 import { holdersOf, isRole } from '../../../lib/faults/targets.ts'
 import type { ControlClient } from '../../supervisor/control-client.ts'
-import { replicasOf } from '../../supervisor/roles.ts'
+import { componentReplicasOf } from '../../supervisor/roles.ts'
 
 export function supervisorTarget(
   control: Pick<ControlClient, 'act' | 'status' | 'impair' | 'clear'>,
-): Target {
+): InjectionTarget {
   return {
-    resolve: async (name) => holdersOf(isRole(name) ? replicasOf(await control.status()) : [], name),
+    resolve: async (name) => holdersOf(isRole(name) ? componentReplicasOf(await control.status()) : [], name),
     inject: async (fault) => {
       const acting = injectByAction(control, fault)
       if (acting) return acting

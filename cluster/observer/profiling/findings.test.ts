@@ -1,6 +1,6 @@
 import type { Profiler } from 'node:inspector'
 import t from 'tap'
-import type { CpuTime, Recording } from '../../../lib/platform/node/profiling/recorder.ts'
+import type { CpuTime, ProfileRecording } from '../../../lib/platform/node/profiling/recorder.ts'
 import { findingsOf } from './findings.ts'
 
 function frameOf(text: string) {
@@ -8,7 +8,7 @@ function frameOf(text: string) {
   return { functionName, url: file ? `/skedia/${file}` : '', scriptId: '', lineNumber: 6, columnNumber: 0 }
 }
 
-function linesOf(recording: Recording): readonly string[] {
+function linesOf(recording: ProfileRecording): readonly string[] {
   return findingsOf(recording, { count: 1000, unit: 'request' }, 1).map((line) =>
     line.trim().replace(/ +/g, ' '),
   )

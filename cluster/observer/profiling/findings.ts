@@ -1,7 +1,12 @@
 /** Summarizes a recording for the terminal. See `docs/tutorials/profiling.md`. */
-import type { DoctorProfile, Recording } from '../../../lib/platform/node/profiling/recorder.ts'
-import { cpuStacks, heapStacks, type Stack, weightOf } from '../../../lib/platform/node/profiling/stacks.ts'
-import { counted, duration } from '../../../lib/trace/wording.ts'
+import type { DoctorProfile, ProfileRecording } from '../../../lib/platform/node/profiling/recorder.ts'
+import {
+  cpuStacks,
+  heapStacks,
+  type Stack,
+  totalStackWeight,
+} from '../../../lib/platform/node/profiling/stacks.ts'
+import { counted, describeDuration } from '../../../lib/trace/wording.ts'
 import { functionOf, partOf } from './parts.ts'
 
 /** What a process did during a recording. The findings give its costs divided by `count`. */
@@ -13,31 +18,31 @@ export interface Work {
 type Row = readonly [name: string, amount: number]
 
 /** The frames must have source names. `topCount` functions are listed. */
-export function findingsOf(recording: Recording, work: Work, topCount: number): readonly string[] {
+export function findingsOf(recording: ProfileRecording, work: Work, topCount: number): readonly string[] {
   if (recording.tool === 'doctor') return healthLines(recording.profile)
   if (recording.tool === 'flame') return cpuLines(recording, work, topCount)
   const stacks = heapStacks(recording.profile)
   return [
-    `allocated ${megabytes(weightOf(stacks))}`,
+    `allocated ${megabytes(totalStackWeight(stacks))}`,
     ...functionLines(stacks, topCount),
-    ...partLines('kB allocated', sumBy(stacks, partOf, weightOf(stacks) / 1000), work),
+    ...partLines('kB allocated', sumBy(stacks, partOf, totalStackWeight(stacks) / 1000), work),
   ]
 }
 
 function cpuLines(
-  { profile, cpu }: Recording & { readonly tool: 'flame' },
+  { profile, cpu }: ProfileRecording & { readonly tool: 'flame' },
   work: Work,
   topCount: number,
 ): readonly string[] {
   const stacks = cpuStacks(profile)
   const { samples = [], timeDeltas = [] } = profile
   const intervalMs = quantile(timeDeltas, 0.5) / 1000
-  const busyMs = weightOf(stacks) * intervalMs
+  const busyMs = totalStackWeight(stacks) * intervalMs
   const processMs = cpu?.processMs ?? busyMs
   const mainMs = cpu?.mainThreadMs || Math.min(busyMs, processMs)
   const rows = sumBy(withoutDiskWaits(stacks, (busyMs - mainMs) / intervalMs), partOf, 1000 * mainMs)
   return [
-    `busy ${Math.round(busyMs)} ms (${percent(weightOf(stacks), samples.length)})`,
+    `busy ${Math.round(busyMs)} ms (${percent(totalStackWeight(stacks), samples.length)})`,
     ...functionLines(stacks, topCount),
     ...partLines(
       'µs of CPU time',
@@ -53,7 +58,7 @@ function cpuLines(
  */
 function withoutDiskWaits(stacks: readonly Stack[], waitingSamples: number): readonly Stack[] {
   const isSync = ({ frames }: Stack): boolean => frames.at(-1)?.functionName === 'fdatasync'
-  const kept = Math.max(0, 1 - Math.max(0, waitingSamples) / weightOf(stacks.filter(isSync)))
+  const kept = Math.max(0, 1 - Math.max(0, waitingSamples) / totalStackWeight(stacks.filter(isSync)))
   return stacks.map((stack) => (isSync(stack) ? { ...stack, weight: stack.weight * kept } : stack))
 }
 
@@ -88,12 +93,12 @@ function healthLines({ samples, pauses }: DoctorProfile): readonly string[] {
     row(
       'event-loop delay',
       samples.map(({ delay }) => delay),
-      duration,
+      describeDuration,
     ),
     row(
       counted(pauses.length, 'GC pause'),
       pauses.map(({ durationMs }) => durationMs),
-      duration,
+      describeDuration,
     ),
     row(
       'heap in use',
@@ -116,7 +121,7 @@ function healthLines({ samples, pauses }: DoctorProfile): readonly string[] {
 /** Divides `total` among the names by their weight. The largest comes first. */
 function sumBy(stacks: readonly Stack[], nameOf: (stack: Stack) => string, total: number): readonly Row[] {
   const sums = new Map<string, number>()
-  const scale = total / (weightOf(stacks) || 1)
+  const scale = total / (totalStackWeight(stacks) || 1)
   for (const stack of stacks) {
     const name = nameOf(stack)
     sums.set(name, (sums.get(name) ?? 0) + stack.weight * scale)

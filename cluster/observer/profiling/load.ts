@@ -2,7 +2,7 @@
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { type Clock, sleep } from '../../../lib/platform/clock.ts'
 
-export interface Workload {
+export interface ProfileWorkload {
   readonly description: string
   /** Performs operation number `sequence`. */
   run(sequence: number): Promise<unknown>
@@ -10,7 +10,7 @@ export interface Workload {
   close(): Promise<void>
 }
 
-export interface Load {
+export interface RunningLoad {
   readonly counts: { readonly completed: number; readonly failed: number; readonly lastError?: string }
   /** Waits for the operations in flight, then closes the workload. */
   stop(): Promise<void>
@@ -20,7 +20,11 @@ export interface Load {
 const operationsMax = 1_000_000
 const backoffMs = 100
 
-export function startLoad(clock: Clock, workload: Omit<Workload, 'description'>, clients: number): Load {
+export function startLoad(
+  clock: Clock,
+  workload: Omit<ProfileWorkload, 'description'>,
+  clients: number,
+): RunningLoad {
   const counts: { completed: number; failed: number; lastError?: string } = { completed: 0, failed: 0 }
   let started = 0
   let isStopped = false

@@ -1,6 +1,6 @@
 /** Requests a profile from the health endpoint of a running process. */
 import { deadlinesMs } from '../../../lib/platform/timeouts/liveness.ts'
-import type { ClinicTool, Recording } from '../../../lib/platform/node/profiling/recorder.ts'
+import type { ClinicTool, ProfileRecording } from '../../../lib/platform/node/profiling/recorder.ts'
 import { SourceNames } from '../../../lib/platform/node/profiling/source-names.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import type { TimelineEvents } from '../../../lib/platform/instrumentation/timeline.ts'
@@ -26,7 +26,7 @@ const requestCounters = /^(?:apiserver_request_total|grpc_server_handled_total)\
 export async function fetchProfile(
   platform: Platform,
   request: ProfileRequest & { readonly tool: ClinicTool },
-): Promise<{ readonly recording: Recording; readonly requests: number }> {
+): Promise<{ readonly recording: ProfileRecording; readonly requests: number }> {
   const { tool, durationMs } = request
   const patient = { ...request, timeoutMs: durationMs + transferTimeoutMs }
   const countRequests = async (): Promise<number> =>

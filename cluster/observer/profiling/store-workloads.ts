@@ -1,7 +1,7 @@
 /** The built-in loads for a store member. They use only keys below a prefix of their own. */
 import { prefixEnd, type StoreClient } from '../../../store/client/index.ts'
 import { loadTimeoutMs as timeoutMs } from './load-api.ts'
-import type { Workload } from './load.ts'
+import type { ProfileWorkload } from './load.ts'
 
 export const storeScenarios = [
   'put',
@@ -12,7 +12,7 @@ export const storeScenarios = [
   'list-1',
   'watch',
 ] as const
-export type StoreScenario = (typeof storeScenarios)[number]
+export type StoreLoadName = (typeof storeScenarios)[number]
 
 const keyCount = 1_000
 const keysPerTxn = 100
@@ -23,8 +23,8 @@ const watchCount = 100
 export async function openStoreWorkload(
   store: StoreClient,
   id: string,
-  scenario: StoreScenario,
-): Promise<Workload> {
+  scenario: StoreLoadName,
+): Promise<ProfileWorkload> {
   const prefix = Buffer.from(`/skedia/profile/${id}/`)
   const all = { key: prefix, rangeEnd: prefixEnd(prefix) }
   const value = new Uint8Array(valueBytes)
@@ -37,7 +37,7 @@ export async function openStoreWorkload(
     const exists = { key: keyOf(sequence), target: 'mod', operator: '>', value: 0 } as const
     return store.txn({ compare: [exists], success: [putOf(sequence)], failure: [] }, { timeoutMs })
   }
-  const loads: Readonly<Record<StoreScenario, readonly [string, Workload['run']]>> = {
+  const loads: Readonly<Record<StoreLoadName, readonly [string, ProfileWorkload['run']]>> = {
     put: [`putting ${valueBytes}-byte values`, put],
     txn: ['comparing and updating keys', update],
     get: ['reading keys', (sequence) => read({ key: keyOf(sequence) })],

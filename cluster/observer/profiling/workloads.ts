@@ -8,8 +8,8 @@ import type { FoundCluster } from '../../state/directory/location.ts'
 import { openStoreOf } from '../../state/store/open-store.ts'
 import { inertPodSpec } from '../../../lib/faults/progress/progress-probe.ts'
 import { type LoadApi, newLoadName, openLoadApi } from './load-api.ts'
-import type { Workload } from './load.ts'
-import { openStoreWorkload, type StoreScenario } from './store-workloads.ts'
+import type { ProfileWorkload } from './load.ts'
+import { openStoreWorkload, type StoreLoadName } from './store-workloads.ts'
 
 interface ApiScenario {
   readonly description: string
@@ -26,8 +26,8 @@ export async function openWorkload(
   platform: Platform,
   found: FoundCluster,
   spec: ProcessSpec,
-  storeScenario: StoreScenario = 'put',
-): Promise<Workload | undefined> {
+  storeScenario: StoreLoadName = 'put',
+): Promise<ProfileWorkload | undefined> {
   if (spec.kind === 'store')
     return openStoreWorkload(openStoreOf(platform, found), newLoadName(platform), storeScenario)
   const scenario = apiScenarios[spec.kind]

@@ -4,16 +4,16 @@ import type { ClusterFile, MachineRecord } from '../../definition/cluster-file.t
 import type { PlanOptions } from '../../definition/cluster-plan.ts'
 import { CliError } from '../../../lib/component/cli-error.ts'
 import type { ClusterStatus } from '../../supervisor/cluster-status.ts'
-import { memberStatusOf, type Observation } from '../../supervisor/observation.ts'
+import { memberStatusOf, type ProcessObservation } from '../../supervisor/observation.ts'
 import { failuresMax } from '../../host/supervised-process.ts'
-import type { Progress } from '../../state/directory/journal.ts'
-import { once, type Step, type Wait, waitFor } from '../step.ts'
+import type { JournalProgress } from '../../state/directory/journal.ts'
+import { once, type OperationStep, type Wait, waitFor } from '../step.ts'
 
 export interface Facts {
   readonly cluster: ClusterFile
   readonly status: ClusterStatus
   /** The processes of this machine. */
-  readonly processes: readonly Observation[]
+  readonly processes: readonly ProcessObservation[]
   /** From a linearizable read. Empty if the change does not concern members. */
   readonly members: readonly ListedMember[]
   /** The names in this machine's `data/`. */
@@ -24,7 +24,7 @@ export interface Facts {
   readonly awaitsHeartbeats: boolean
 }
 
-export type ChangeStep = Step &
+export type ChangeStep = OperationStep &
   (
     | { readonly kind: 'define'; readonly changes: Partial<PlanOptions> }
     | { readonly kind: 'start' | 'restart'; readonly process: string }
@@ -43,7 +43,10 @@ export type ChangeStep = Step &
  */
 export type Next = ChangeStep | Wait | undefined
 
-export function processOf({ processes }: Pick<Facts, 'processes'>, name: string): Observation | undefined {
+export function processOf(
+  { processes }: Pick<Facts, 'processes'>,
+  name: string,
+): ProcessObservation | undefined {
   return processes.find(({ view }) => view.name === name)
 }
 
@@ -73,7 +76,7 @@ export function planReady(
 }
 
 /** Restarts each process once, one at a time, except those that the user has killed or paused. */
-export function planRestarts(facts: Facts, progress: Progress, names: readonly string[]): Next {
+export function planRestarts(facts: Facts, progress: JournalProgress, names: readonly string[]): Next {
   for (const process of names) {
     const { view, isCut } = processOf(facts, process) ?? {}
     if (view === undefined || view.isPaused || view.phase === 'down') continue

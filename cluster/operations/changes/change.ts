@@ -3,13 +3,13 @@ import { nodes } from '../../../lib/api/core/node.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
 import { isNotFound } from '../../../lib/api/meta/status.ts'
 import type { Pod } from '../../../lib/api/types.ts'
-import type { ApiClient } from '../../../lib/client/index.ts'
+import type { ComponentClient } from '../../../lib/client/index.ts'
 import { messageOf, unreachable } from '../../../lib/platform/assert.ts'
 import { affecting, obstaclesIn, requireNoObstacle } from '../obstacles.ts'
 import type { ClusterCalls } from '../../../store/index.ts'
 import { writeConfiguration } from '../../definition/configuration.ts'
 import { replan } from '../../definition/cluster-plan.ts'
-import { removedError, withContact, withoutMachine } from '../../definition/machine-list.ts'
+import { removedError, withRunningMachine, withoutMachine } from '../../definition/machine-list.ts'
 import { findClientCopy, writeClientCopy } from '../../state/kubeconfig/client-copy.ts'
 import { removeNodes } from '../../network/node-cleanup.ts'
 import { ensureNodeNetwork } from '../../network/node-network.ts'
@@ -17,10 +17,10 @@ import { insideVirtualHost } from '../../network/rootless/virtual-host.ts'
 import { setAside } from '../../state/store/member-data.ts'
 import { withApi, withStoreMember } from '../../state/store/admin-clients.ts'
 import { namesOfReadyNodes } from '../../supervisor/readiness.ts'
-import { type Change, type Reset, type Rotation } from '../../state/directory/intent.ts'
-import type { Progress } from '../../state/directory/journal.ts'
+import { type ChangeIntent, type Reset, type KeyRotation } from '../../state/directory/intent.ts'
+import type { JournalProgress } from '../../state/directory/journal.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
-import type { Operation } from '../runner.ts'
+import type { ClusterOperation } from '../runner.ts'
 import { once } from '../step.ts'
 import { type ChangeStep, type Facts, type Next, planRestarts } from './change-step.ts'
 import {
@@ -32,12 +32,12 @@ import {
 } from './machine-plans.ts'
 import { planMemberAdd, planMemberRemove, planMemberReplace } from './member-plans.ts'
 import { planNodeAdd, planNodeRemove } from './node-plans.ts'
-import { nodeNameOf } from '../../definition/node-identity.ts'
+import { nodeNameOfId } from '../../definition/node-identity.ts'
 
 export function changeOperation(
   managed: ManagedCluster,
-  change: Exclude<Change, Reset | Rotation>,
-): Operation<Facts, ChangeStep> {
+  change: Exclude<ChangeIntent, Reset | KeyRotation>,
+): ClusterOperation<Facts, ChangeStep> {
   const drains = 'isForced' in change && !change.isForced
   return {
     observe: (timeoutMs) => observe(managed, change, timeoutMs),
@@ -49,7 +49,11 @@ export function changeOperation(
   }
 }
 
-function planChange(facts: Facts, change: Exclude<Change, Reset | Rotation>, progress: Progress): Next {
+function planChange(
+  facts: Facts,
+  change: Exclude<ChangeIntent, Reset | KeyRotation>,
+  progress: JournalProgress,
+): Next {
   switch (change.kind) {
     case 'member add':
       return facts.cluster.shape.hasMachines
@@ -77,7 +81,7 @@ function planChange(facts: Facts, change: Exclude<Change, Reset | Rotation>, pro
   }
 }
 
-async function observe(managed: ManagedCluster, change: Change, timeoutMs: number): Promise<Facts> {
+async function observe(managed: ManagedCluster, change: ChangeIntent, timeoutMs: number): Promise<Facts> {
   const { platform, supervisor, paths } = managed
   const concernsStore =
     'aside' in change || (change.kind !== 'certificate renewal' && !change.kind.startsWith('node'))
@@ -134,7 +138,7 @@ async function perform(managed: ManagedCluster, step: ChangeStep, timeoutMs: num
     case 'register':
       return managed
         .otherMachines()
-        .changeRegistry((registry) => withContact(registry, step.machine), timeoutMs)
+        .changeRegistry((registry) => withRunningMachine(registry, step.machine), timeoutMs)
     case 'unregister':
       return managed
         .otherMachines()
@@ -145,7 +149,7 @@ async function perform(managed: ManagedCluster, step: ChangeStep, timeoutMs: num
       return drain(managed, step.node)
     case 'await-node':
       return withApi(platform, managed, (api) =>
-        requireReadyNode(api, nodeNameOf(managed.cluster, step.node)),
+        requireReadyNode(api, nodeNameOfId(managed.cluster, step.node)),
       )
     case 'delete-node':
       return withApi(platform, managed, (api) => deleteNode(api, step.node))
@@ -164,7 +168,7 @@ async function perform(managed: ManagedCluster, step: ChangeStep, timeoutMs: num
 async function drain(managed: ManagedCluster, node: string): Promise<void> {
   const { platform, supervisor, cluster } = managed
   try {
-    await withApi(platform, managed, (api) => drainNode(api, nodeNameOf(cluster, node)))
+    await withApi(platform, managed, (api) => drainNode(api, nodeNameOfId(cluster, node)))
   } catch (error) {
     requireNoObstacle(
       `cannot drain ${node}`,
@@ -178,7 +182,7 @@ async function cleanNode(managed: ManagedCluster, node: string): Promise<void> {
   const { platform, supervisor, cluster, dir } = managed
   const own = cluster.processes.filter((spec) => spec.node === node)
   await Promise.all(own.map(({ name }) => supervisor.stopProcess(name)))
-  await withApi(platform, managed, (api) => deleteNode(api, nodeNameOf(cluster, node)))
+  await withApi(platform, managed, (api) => deleteNode(api, nodeNameOfId(cluster, node)))
   await removeNodes(platform, { cluster, dir, node })
 }
 
@@ -206,7 +210,7 @@ export async function issueCertificates(managed: ManagedCluster): Promise<void> 
 /**
  * Cordons the node and evicts its pods, within their PodDisruptionBudgets. @throws Error while any remains
  */
-async function drainNode(api: ApiClient, name: string): Promise<void> {
+async function drainNode(api: ComponentClient, name: string): Promise<void> {
   await api
     .resource(nodes)
     .patch(name, { spec: { unschedulable: true } }, { type: 'merge' })
@@ -225,11 +229,11 @@ async function drainNode(api: ApiClient, name: string): Promise<void> {
 }
 
 /** @throws Error */
-async function requireReadyNode(api: ApiClient, name: string): Promise<void> {
+async function requireReadyNode(api: ComponentClient, name: string): Promise<void> {
   if (!namesOfReadyNodes(await api.resource(nodes).list()).includes(name)) throw new Error('it is not Ready')
 }
 
-async function deleteNode(api: ApiClient, name: string): Promise<void> {
+async function deleteNode(api: ComponentClient, name: string): Promise<void> {
   await api.resource(nodes).delete(name).catch(ignoreNotFound)
 }
 

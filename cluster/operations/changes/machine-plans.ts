@@ -1,7 +1,7 @@
 /** Plans the changes that concern a whole machine, joined or local. Pure. */
-import { type MachineRecord, numberOf } from '../../definition/cluster-file.ts'
+import { type MachineRecord, processNumberOf } from '../../definition/cluster-file.ts'
 import { machineOf } from '../../definition/machine-list.ts'
-import type { Progress } from '../../state/directory/journal.ts'
+import type { JournalProgress } from '../../state/directory/journal.ts'
 import { apiserversUnknownTo } from '../../supervisor/machine-status.ts'
 import { once, waitFor } from '../step.ts'
 import { type ChangeStep, type Facts, type Next, planReady, planRestarts, processOf } from './change-step.ts'
@@ -12,7 +12,7 @@ import { planDrain, planNetwork, planNodeAdd, planNodeRemove } from './node-plan
 export function planMachineRemove(
   facts: Facts,
   { machine, isForced }: { readonly machine: MachineRecord; readonly isForced: boolean },
-  progress: Progress,
+  progress: JournalProgress,
 ): Next {
   const { number, address } = machine
   const node = `n${number}`
@@ -60,9 +60,9 @@ export function planAddressChange(facts: Facts): Next {
 export function planLocalMachineAdd(
   facts: Facts,
   member: { readonly name: string; readonly aside: string },
-  progress: Progress,
+  progress: JournalProgress,
 ): Next {
-  const number = numberOf(member.name)
+  const number = processNumberOf(member.name)
   return (
     (processOf(facts, member.name) && planNetwork(progress, `n${number}`)) ??
     planMemberAdd(facts, member) ??
@@ -78,11 +78,11 @@ export function planLocalMachineAdd(
 export function planLocalMachineRemove(
   facts: Facts,
   node: { readonly name: string; readonly isForced: boolean; readonly aside: string },
-  progress: Progress,
+  progress: JournalProgress,
 ): Next {
   return (
     (node.isForced ? undefined : planDrain(progress, node.name)) ??
-    planMemberRemove(facts, { name: `m${numberOf(node.name)}`, aside: node.aside }, progress) ??
+    planMemberRemove(facts, { name: `m${processNumberOf(node.name)}`, aside: node.aside }, progress) ??
     planNodeRemove(facts, node, progress) ??
     planApiClients(facts, progress)
   )
@@ -92,7 +92,7 @@ export function planLocalMachineRemove(
  * Restarts the API clients whose flags lack an apiserver, because a client fails over only between the
  * apiservers in its flags.
  */
-export function planApiClients(facts: Facts, progress: Progress): Next {
+export function planApiClients(facts: Facts, progress: JournalProgress): Next {
   const outdated = facts.processes.filter(
     ({ view, isCut }) =>
       !isCut &&

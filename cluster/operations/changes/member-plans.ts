@@ -2,12 +2,12 @@
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { formatAddress } from '../../../lib/platform/network.ts'
 import type { ListedMember } from '../../../store/index.ts'
-import { type Membership, numberOf, numbersOfKind } from '../../definition/cluster-file.ts'
-import { foundedMembership, memberAddressOf, membersOf } from '../../state/store/store-members.ts'
-import type { Progress } from '../../state/directory/journal.ts'
+import { type Membership, processNumberOf, numbersOfKind } from '../../definition/cluster-file.ts'
+import { foundedMembership, memberAddressOf, memberAddressesOf } from '../../state/store/store-members.ts'
+import type { JournalProgress } from '../../state/directory/journal.ts'
 import { longStepTimeoutMs, waitFor } from '../step.ts'
 import { type Facts, type Next, planReady, planRestarts, processOf } from './change-step.ts'
-import { refusalOf } from './member-safety.ts'
+import { memberChangeRefusal } from './member-safety.ts'
 
 interface Target {
   readonly name: string
@@ -21,7 +21,7 @@ export function planMemberAdd(facts: Facts, target: Target): Next {
   )
 }
 
-export function planMemberRemove(facts: Facts, target: Target, progress: Progress): Next {
+export function planMemberRemove(facts: Facts, target: Target, progress: JournalProgress): Next {
   const { cluster } = facts
   const { name } = target
   if (processOf(facts, name) === undefined)
@@ -32,7 +32,7 @@ export function planMemberRemove(facts: Facts, target: Target, progress: Progres
       kind: 'define',
       name: `drop ${name} from cluster.json`,
       changes: {
-        memberNumbers: numbersOfKind(cluster, 'store').filter((number) => number !== numberOf(name)),
+        memberNumbers: numbersOfKind(cluster, 'store').filter((number) => number !== processNumberOf(name)),
         membership: { ...membership, joining: joining === name ? undefined : joining },
       },
     }
@@ -40,7 +40,7 @@ export function planMemberRemove(facts: Facts, target: Target, progress: Progres
 }
 
 /** The new member has the old one's name and ports, so only the journal tells them apart. */
-export function planMemberReplace(facts: Facts, target: Target, { completed }: Progress): Next {
+export function planMemberReplace(facts: Facts, target: Target, { completed }: JournalProgress): Next {
   if (completed.includes(joiningStepName(target.name))) return planJoin(facts, target)
   return planRetire(facts, target.name) ?? planSetAside(facts, target) ?? planJoining(facts, target.name)
 }
@@ -63,7 +63,7 @@ export function planRetire(facts: Facts, name: string): Next {
  * member dials those URLs.
  */
 export function planPeerUrls(facts: Facts): Next {
-  for (const { name, peerUrl } of membersOf(facts.cluster)) {
+  for (const { name, peerUrl } of memberAddressesOf(facts.cluster)) {
     const member = listed(facts, name)
     if (member && !member.peerUrls.includes(peerUrl))
       return { kind: 'publish-url', name: `publish the address of ${name}`, id: member.id, peerUrl }
@@ -113,7 +113,7 @@ function planJoining(facts: Facts, name: string): Next {
     kind: 'define',
     name: joiningStepName(name),
     changes: {
-      memberNumbers: [...new Set([...numbersOfKind(facts.cluster, 'store'), numberOf(name)])],
+      memberNumbers: [...new Set([...numbersOfKind(facts.cluster, 'store'), processNumberOf(name)])],
       membership: { ...membership, joined: [...new Set([...joined, name])], joining: name },
     },
   }
@@ -132,7 +132,7 @@ function planSetAside(facts: Facts, { name, aside }: Target): Next {
 
 /** Other members may have failed since the command was accepted. */
 function planSafety({ status }: Facts, change: 'add' | 'remove', name: string): Next {
-  const refusal = refusalOf(status, change, name)
+  const refusal = memberChangeRefusal(status, change, name)
   return refusal && waitFor('the other members', { found: refusal.found, fixes: refusal.fixes })
 }
 
@@ -140,8 +140,11 @@ function planSafety({ status }: Facts, change: 'add' | 'remove', name: string): 
  * Returns the apiservers whose flags lack a member. An apiserver reaches the store only through the members
  * in its flags.
  */
-function apiserversToRestart({ cluster, processes }: Facts, { completed }: Progress): readonly string[] {
-  const addresses = membersOf(cluster).map(({ client }) => formatAddress(client))
+function apiserversToRestart(
+  { cluster, processes }: Facts,
+  { completed }: JournalProgress,
+): readonly string[] {
+  const addresses = memberAddressesOf(cluster).map(({ client }) => formatAddress(client))
   return processes
     .map(({ view: { name, kind, args } }) => {
       const isCurrent = addresses.every((address) => args?.join().includes(address))

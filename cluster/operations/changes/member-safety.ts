@@ -1,7 +1,7 @@
 /** Refuses membership changes that would endanger the quorum, and names the safe step. */
 import { type Clock, sleep } from '../../../lib/platform/clock.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
-import { returnOf } from '../obstacles.ts'
+import { lostMachineFix } from '../obstacles.ts'
 import { CliError, type ErrorCode, type Fix } from '../../../lib/component/cli-error.ts'
 import { membersMax } from '../../definition/cluster-plan.ts'
 import type { ClusterStatus, MemberRow } from '../../supervisor/cluster-status.ts'
@@ -25,7 +25,7 @@ export async function requireSafe(
 ): Promise<void> {
   for (const endMs = clock.monotonicMs() + settleMs; ; await sleep(clock, pollMs)) {
     const status = await observe()
-    const refusal = refusalOf(status, change, name)
+    const refusal = memberChangeRefusal(status, change, name)
     if (refusal === undefined) return
     const terms = new Set(status.members.map(({ term }) => term).filter(isDefined))
     if (terms.size < 2 || clock.monotonicMs() >= endMs) throw refusal
@@ -33,7 +33,11 @@ export async function requireSafe(
 }
 
 /** Undefined if the change is safe now. */
-export function refusalOf(status: StoreState, change: MemberChange, name: string): CliError | undefined {
+export function memberChangeRefusal(
+  status: StoreState,
+  change: MemberChange,
+  name: string,
+): CliError | undefined {
   const refusal = (found: string, fixes: readonly Fix[], code: ErrorCode = 'E_OPERATION') =>
     new CliError({ code, message: `cannot ${change} member ${name}`, found, fixes })
   if (status.store === 'etcd')
@@ -74,7 +78,7 @@ export function refusalOf(status: StoreState, change: MemberChange, name: string
 
 function revivalOf({ machines, faults }: StoreState, { name, role, cut }: MemberRow): Fix {
   const machine = machines?.find(({ processes }) => processes?.includes(name))
-  if (role === 'unreachable' && machine) return returnOf(machine.address)
+  if (role === 'unreachable' && machine) return lostMachineFix(machine.address)
   const partition = faults?.find(({ groups }) => groups)?.target
   if (role === 'down' || role === 'paused' || !(cut || partition))
     return { command: `skedia start ${name}`, why: 'if it is only stopped' }

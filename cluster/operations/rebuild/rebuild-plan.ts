@@ -6,8 +6,8 @@
  *     (dismiss) ─ install members ─ start ─ clean up
  */
 import { CliError } from '../../../lib/component/cli-error.ts'
-import { holdsMembers, installMembersName, type Progress } from '../../state/directory/journal.ts'
-import { once, type Step } from '../step.ts'
+import { holdsMembers, installMembersName, type JournalProgress } from '../../state/directory/journal.ts'
+import { once, type OperationStep } from '../step.ts'
 
 export interface RebuildFacts {
   /** Members and apiservers of this machine that the supervisor has not stopped. */
@@ -28,7 +28,7 @@ export interface RebuildFacts {
   readonly hasUnawareMachines: boolean
 }
 
-export type RebuildStep = Step &
+export type RebuildStep = OperationStep &
   (
     | { readonly kind: 'copy' | 'salvage' | 'build'; readonly member: string }
     | {
@@ -58,7 +58,7 @@ const installation: readonly RebuildStep[] = [
 /** @throws CliError */
 export function planRebuild(
   { active, survivor, rivals, founders, hasUnawareMachines }: RebuildFacts,
-  progress: Progress,
+  progress: JournalProgress,
 ): RebuildStep | undefined {
   // The store's lock is unavailable without a quorum. Instead, each machine announces its rebuild before it
   // checks for others, so at least one of two concurrent rebuilds sees the other.

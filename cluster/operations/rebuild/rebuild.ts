@@ -13,7 +13,7 @@ import { stretchMs } from '../../../lib/platform/timeouts/slowdown.ts'
 import { complete } from '../../../lib/platform/async/slices.ts'
 import { treePath } from '../../../lib/platform/host/tree-path.ts'
 import {
-  type ByteSource,
+  type RandomAccessFile,
   defaultBumpRevision,
   readSnapshotStatus,
   restoreSnapshot,
@@ -45,7 +45,13 @@ import type { Rebuild } from '../../state/directory/intent.ts'
 import { Journal } from '../../state/directory/journal.ts'
 import { rotationPathOf } from '../../state/pki/rotation-file.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
-import { asCliError, type Attempt, type Operation, runOperation, undoOperation } from '../runner.ts'
+import {
+  asCliError,
+  type OperationAttempt,
+  type ClusterOperation,
+  runOperation,
+  undoOperation,
+} from '../runner.ts'
 import { planRebuild, type RebuildFacts, type RebuildStep } from './rebuild-plan.ts'
 
 interface Site {
@@ -58,7 +64,7 @@ export interface Material {
   readonly cluster: ClusterFile
   /** By path relative to the cluster's directory. */
   readonly files: ReadonlyMap<string, Uint8Array>
-  readonly source: { readonly snapshot: ByteSource } | { readonly survivor: string } | undefined
+  readonly source: { readonly snapshot: RandomAccessFile } | { readonly survivor: string } | undefined
   /** The first revision of the store that is being replaced. */
   readonly formerRevision?: number | undefined
 }
@@ -82,7 +88,7 @@ export function rebuildOperation(
   site: Site,
   intent: Rebuild,
   parts: Parts,
-): Operation<RebuildFacts, RebuildStep> {
+): ClusterOperation<RebuildFacts, RebuildStep> {
   const rebuilder = new Rebuilder(site, intent, parts)
   return {
     observe: async () => {
@@ -99,7 +105,10 @@ export function rebuildOperation(
 /**
  * Finishes or undoes a rebuild that a crash interrupted. No process of the cluster may run. @throws CliError
  */
-export async function settleRebuild(site: Site & Pick<Parts, 'onNote'>, attempt: Attempt): Promise<void> {
+export async function settleRebuild(
+  site: Site & Pick<Parts, 'onNote'>,
+  attempt: OperationAttempt,
+): Promise<void> {
   for (const entry of new Journal(site.platform, site.dir).entries()) {
     if (entry.intent.kind !== 'rebuild') continue
     sometimes('operations: a start finishes a rebuild', entry.isCommitted)

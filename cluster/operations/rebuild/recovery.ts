@@ -5,21 +5,21 @@
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { stretchMs } from '../../../lib/platform/timeouts/slowdown.ts'
 import { affecting, obstaclesIn, requireNoObstacle } from '../obstacles.ts'
-import { type ClusterFile, numberOf } from '../../definition/cluster-file.ts'
+import { type ClusterFile, processNumberOf } from '../../definition/cluster-file.ts'
 import { replan } from '../../definition/cluster-plan.ts'
 import { machineOf, registryAfterReset, removedError } from '../../definition/machine-list.ts'
 import { CliError, type Fix } from '../../../lib/component/cli-error.ts'
 import { hasMemberData, newAsidePath } from '../../state/store/member-data.ts'
 import { byNewestLog, foundedMembership } from '../../state/store/store-members.ts'
 import { newToken } from '../../state/directory/control-file.ts'
-import { type MemberDetail, memberStatusOf, type Observation } from '../../supervisor/observation.ts'
+import { type MemberDetail, memberStatusOf, type ProcessObservation } from '../../supervisor/observation.ts'
 import { diagnoseQuorum, isDiverged, isForked } from '../../supervisor/quorum-diagnosis.ts'
 import { planReady } from '../changes/change-step.ts'
 import type { Rebuild } from '../../state/directory/intent.ts'
 import { newEntry } from '../../state/directory/journal.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
 import type { RecoveryPlan } from '../../supervisor/operation-requests.ts'
-import { type Attempt, runOperation } from '../runner.ts'
+import { type OperationAttempt, runOperation } from '../runner.ts'
 import { defaultStepTimeoutMs } from '../step.ts'
 import { rebuildOperation } from './rebuild.ts'
 
@@ -85,7 +85,7 @@ export async function planRecovery(managed: ManagedCluster): Promise<RecoveryPla
 /** `survivor` is the one in the plan that the user confirmed. @throws CliError */
 export async function recoverStore(
   managed: ManagedCluster,
-  attempt: Attempt,
+  attempt: OperationAttempt,
   survivor: string,
 ): Promise<string> {
   const { platform, supervisor, cluster: before } = managed
@@ -127,9 +127,9 @@ export async function recoverStore(
 }
 
 /** Chooses the member with the newest log, and among equals one on this machine. @throws CliError */
-function chooseSurvivor(cluster: ClusterFile, members: readonly Observation[]) {
+function chooseSurvivor(cluster: ClusterFile, members: readonly ProcessObservation[]) {
   const isRemote = ({ name }: { readonly name: string }) =>
-    cluster.machine !== undefined && numberOf(name) !== cluster.machine.number
+    cluster.machine !== undefined && processNumberOf(name) !== cluster.machine.number
   const intact = members.filter(
     (one) => (memberStatusOf(one)?.activity?.lastIndex ?? 0) > 0 && !isDiverged(one),
   )

@@ -10,7 +10,7 @@ import {
   type ClusterSettings,
   type EtcdEngine,
   isWorker,
-  numberOf,
+  processNumberOf,
   numbersOfKind,
   readClusterFile,
   toClusterFile,
@@ -151,7 +151,7 @@ export async function readdressNodes(managed: ManagedCluster): Promise<void> {
         cluster,
         network.index,
         network.ipv6 !== undefined,
-        numberOf(nodeIdOf(cluster, name)),
+        processNumberOf(nodeIdOf(cluster, name)),
       )
       if (spec.podCIDR === podCidr) continue
       await api.resource(nodes).delete(name)

@@ -5,8 +5,8 @@
  */
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { planReady, type Facts } from '../changes/change-step.ts'
-import type { Progress } from '../../state/directory/journal.ts'
-import { once, type Step, type Wait } from '../step.ts'
+import type { JournalProgress } from '../../state/directory/journal.ts'
+import { once, type OperationStep, type Wait } from '../step.ts'
 
 /** `processes` has only the controller-managers and schedulers. */
 export interface ResetFacts extends Pick<Facts, 'processes'> {
@@ -14,7 +14,7 @@ export interface ResetFacts extends Pick<Facts, 'processes'> {
   readonly faulty: readonly string[]
 }
 
-export type ResetStep = Step &
+export type ResetStep = OperationStep &
   (
     | { readonly kind: 'stage' | 'stop' | 'replace' | 'clean-up' }
     | { readonly kind: 'start' | 'restart'; readonly process: string }
@@ -22,7 +22,7 @@ export type ResetStep = Step &
 
 const replace: ResetStep = { kind: 'replace', name: 'replace the objects and volumes' }
 
-export function planReset(facts: ResetFacts, progress: Progress): ResetStep | Wait | undefined {
+export function planReset(facts: ResetFacts, progress: JournalProgress): ResetStep | Wait | undefined {
   const staging = once<ResetStep>(progress, { kind: 'stage', name: 'stage the backup', isPreparation: true })
   if (staging) return staging
   if (once(progress, replace)) {

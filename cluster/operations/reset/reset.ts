@@ -10,7 +10,7 @@ import { unmountVolumeDisks } from '../../../kubelet/volumes/volume-disks.ts'
 import { unreachable } from '../../../lib/platform/assert.ts'
 import { processesUnder } from '../../../lib/faults/active/active-fault.ts'
 import { completeInTurns } from '../../../lib/platform/async/slices.ts'
-import { type ByteSource, readSnapshotKeys } from '../../../store/index.ts'
+import { type RandomAccessFile, readSnapshotKeys } from '../../../store/index.ts'
 import { chunksOf, readBackup } from '../../state/backup/backup-file.ts'
 import { takeBackup } from '../../state/backup/backup.ts'
 import { withoutClaimUsers } from '../../state/backup/rewind-plan.ts'
@@ -21,7 +21,7 @@ import { CliError } from '../../../lib/component/cli-error.ts'
 import { createPrivateFile, fileSource, fileTimestamp } from '../../state/store/member-data.ts'
 import type { Reset } from '../../state/directory/intent.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
-import { asCliError, type Operation } from '../runner.ts'
+import { asCliError, type ClusterOperation } from '../runner.ts'
 import { planReset, type ResetFacts, type ResetStep } from './reset-plan.ts'
 import { foreignOriginOf, requireSuitable } from './suitability.ts'
 
@@ -59,7 +59,10 @@ export async function admitReset(managed: ManagedCluster, path: string): Promise
   }
 }
 
-export function resetOperation(managed: ManagedCluster, intent: Reset): Operation<ResetFacts, ResetStep> {
+export function resetOperation(
+  managed: ManagedCluster,
+  intent: Reset,
+): ClusterOperation<ResetFacts, ResetStep> {
   const { supervisor, dir } = managed
   const observe = async (): Promise<ResetFacts> => {
     const all = await supervisor.observe(['controller-manager', 'scheduler'])
@@ -156,7 +159,7 @@ async function cleanUp(managed: ManagedCluster): Promise<void> {
   managed.platform.files.remove(stagedPath(managed))
 }
 
-async function copy({ platform }: ManagedCluster, source: ByteSource, path: string): Promise<void> {
+async function copy({ platform }: ManagedCluster, source: RandomAccessFile, path: string): Promise<void> {
   const file = createPrivateFile(platform, path)
   try {
     for await (const chunk of chunksOf(platform.clock, source)) file.write(chunk, file.sizeBytes())

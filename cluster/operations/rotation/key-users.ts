@@ -7,7 +7,7 @@ import { pods } from '../../../lib/api/core/pod.ts'
 import { secrets } from '../../../lib/api/core/secret.ts'
 import { isNotFound } from '../../../lib/api/meta/status.ts'
 import type { Pod, Secret } from '../../../lib/api/persisted.ts'
-import { type ApiClient, keyOf, listAll } from '../../../lib/client/index.ts'
+import { type ComponentClient, keyOf, listAll } from '../../../lib/client/index.ts'
 
 /** As `namespace/name`. */
 export interface KeyUsers {
@@ -21,7 +21,7 @@ export interface KeyUsers {
   readonly signingRequests: readonly string[]
 }
 
-export async function findKeyUsers(api: ApiClient): Promise<KeyUsers> {
+export async function findKeyUsers(api: ComponentClient): Promise<KeyUsers> {
   const { items: requests } = await listAll(api.resource(certificateSigningRequests), {})
   return {
     pods: (await podsWithTokens(api)).map(keyOf),
@@ -32,12 +32,12 @@ export async function findKeyUsers(api: ApiClient): Promise<KeyUsers> {
   }
 }
 
-export async function hasPodsWithTokens(api: ApiClient): Promise<boolean> {
+export async function hasPodsWithTokens(api: ComponentClient): Promise<boolean> {
   return (await podsWithTokens(api)).length > 0
 }
 
 /** The token controller fills a Secret that has no token. */
-export async function clearTokenSecrets(api: ApiClient): Promise<void> {
+export async function clearTokenSecrets(api: ComponentClient): Promise<void> {
   for (const { metadata, immutable } of await tokenSecrets(api))
     if (!immutable)
       await api
@@ -46,7 +46,7 @@ export async function clearTokenSecrets(api: ApiClient): Promise<void> {
         .catch((error: unknown) => (isNotFound(error) ? undefined : Promise.reject(error)))
 }
 
-export async function findUnsignedSecret(api: ApiClient): Promise<string | undefined> {
+export async function findUnsignedSecret(api: ComponentClient): Promise<string | undefined> {
   const found = (await tokenSecrets(api)).find(({ data, immutable }) => !data?.['token'] && !immutable)
   return found && `Secret ${keyOf(found)}`
 }
@@ -59,7 +59,7 @@ export interface PublishedBundle {
   readonly bundle: string
 }
 
-export async function listPublishedBundles(api: ApiClient): Promise<readonly PublishedBundle[]> {
+export async function listPublishedBundles(api: ComponentClient): Promise<readonly PublishedBundle[]> {
   const named = async (name: string, namespace?: string) =>
     (await listAll(api.resource(configMaps, namespace), { fieldSelector: `metadata.name=${name}` })).items
   const found: PublishedBundle[] = []
@@ -82,14 +82,14 @@ export async function listPublishedBundles(api: ApiClient): Promise<readonly Pub
   return found
 }
 
-async function tokenSecrets(api: ApiClient): Promise<readonly Secret[]> {
+async function tokenSecrets(api: ComponentClient): Promise<readonly Secret[]> {
   const { items } = await listAll(api.resource(secrets), {
     fieldSelector: 'type=kubernetes.io/service-account-token',
   })
   return items.filter(({ metadata }) => metadata.deletionTimestamp === undefined)
 }
 
-async function podsWithTokens(api: ApiClient): Promise<readonly Pod[]> {
+async function podsWithTokens(api: ComponentClient): Promise<readonly Pod[]> {
   const hasToken = ({ spec }: Pod) =>
     spec.volumes?.some(({ projected }) => projected?.sources?.some((source) => source.serviceAccountToken))
   return (await listAll(api.resource(pods), {})).items.filter((pod) => !isPodTerminal(pod) && hasToken(pod))

@@ -20,11 +20,11 @@ import {
   rotationStages,
   type RotationSubject,
 } from '../../definition/rotation-goal.ts'
-import type { Rotation } from '../../state/directory/intent.ts'
-import type { Progress } from '../../state/directory/journal.ts'
+import type { KeyRotation } from '../../state/directory/intent.ts'
+import type { JournalProgress } from '../../state/directory/journal.ts'
 import type { Fix } from '../../../lib/component/cli-error.ts'
 import { type ChangeStep, type Facts, planReady } from '../changes/change-step.ts'
-import { defaultStepTimeoutMs, once, type Step, type Wait, waitFor } from '../step.ts'
+import { defaultStepTimeoutMs, once, type OperationStep, type Wait, waitFor } from '../step.ts'
 
 export interface RotationFacts extends Pick<Facts, 'cluster' | 'status' | 'processes' | 'reachable'> {
   /** By machine number. */
@@ -36,9 +36,11 @@ export interface RotationFacts extends Pick<Facts, 'cluster' | 'status' | 'proce
 
 export type RotationStep =
   | Extract<ChangeStep, { kind: 'start' | 'restart' }>
-  | (Step & { readonly kind: 'install' | 'finish'; readonly goal: RotationGoal })
-  | (Step & { readonly kind: 'announce' } & Readonly<Record<'from' | 'to', RotationGoal | undefined>>)
-  | (Step & { readonly kind: 'sign-secrets' | 'pause' })
+  | (OperationStep & { readonly kind: 'install' | 'finish'; readonly goal: RotationGoal })
+  | (OperationStep & { readonly kind: 'announce' } & Readonly<
+        Record<'from' | 'to', RotationGoal | undefined>
+      >)
+  | (OperationStep & { readonly kind: 'sign-secrets' | 'pause' })
 
 type Next = RotationStep | Wait | undefined
 
@@ -60,7 +62,7 @@ const restartedIn: Readonly<Record<RotationStage, readonly ProcessKind[]>> = {
   drop: ['store', 'apiserver', 'controller-manager', 'scheduler', 'front', 'kubelet', 'proxy'],
 }
 
-export function planRotation(facts: RotationFacts, intent: Rotation, progress: Progress): Next {
+export function planRotation(facts: RotationFacts, intent: KeyRotation, progress: JournalProgress): Next {
   const { cluster, own } = facts
   const announced = cluster.registry?.rotation
   if (isWorker(cluster))
@@ -110,7 +112,7 @@ function installStep(goal: RotationGoal): RotationStep {
  * Plans the cluster-wide steps that follow a stage. They run after every machine has finished the stage, and
  * before the next stage begins.
  */
-function planExit(facts: RotationFacts, goal: RotationGoal, progress: Progress): Next {
+function planExit(facts: RotationFacts, goal: RotationGoal, progress: JournalProgress): Next {
   const { subjects, stage } = goal
   const step = (kind: 'sign-secrets' | 'pause', name: string) =>
     subjects.includes('service-account')
@@ -127,7 +129,7 @@ function planObjects({ staleObject }: RotationFacts): Wait | undefined {
   return staleObject ? waitFor('the controllers', { found: `${staleObject} is not up to date` }) : undefined
 }
 
-function planStage(facts: RotationFacts, goal: RotationGoal, progress: Progress): Next {
+function planStage(facts: RotationFacts, goal: RotationGoal, progress: JournalProgress): Next {
   const { subjects, stage } = goal
   const install = once(progress, installStep(goal))
   if (install) return install

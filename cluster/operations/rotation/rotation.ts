@@ -1,22 +1,22 @@
 /** The operation that replaces keys: it admits the command, observes for the plan, and performs its steps. */
 import { defined, unreachable } from '../../../lib/platform/assert.ts'
-import { obstaclesIn, requireNoObstacle, returnOf } from '../obstacles.ts'
+import { obstaclesIn, requireNoObstacle, lostMachineFix } from '../obstacles.ts'
 import { sleep } from '../../../lib/platform/clock.ts'
 import { toHex } from '../../../lib/platform/encoding/hex.ts'
-import { isWorker, type Registry } from '../../definition/cluster-file.ts'
-import { digestOf, withRotation } from '../../definition/machine-list.ts'
+import { isWorker, type MachineRegistry } from '../../definition/cluster-file.ts'
+import { hexDigestOf, withRotation } from '../../definition/machine-list.ts'
 import {
   isUnfinished,
   type RotationGoal,
   type RotationSubject,
   rotationSubjects,
 } from '../../definition/rotation-goal.ts'
-import type { Rotation } from '../../state/directory/intent.ts'
-import { type Entry, newEntry } from '../../state/directory/journal.ts'
+import type { KeyRotation } from '../../state/directory/intent.ts'
+import { type JournalEntry, newEntry } from '../../state/directory/journal.ts'
 import { CliError } from '../../../lib/component/cli-error.ts'
 import {
   createRoots,
-  entriesOf,
+  bundleEntriesOf,
   type NewRoot,
   readRotation,
   writeRotation,
@@ -25,7 +25,7 @@ import { withApi } from '../../state/store/admin-clients.ts'
 import { version } from '../../version.ts'
 import { issueCertificates } from '../changes/change.ts'
 import type { ManagedCluster } from '../managed-cluster.ts'
-import { type Attempt, type Operation, runOperation } from '../runner.ts'
+import { type OperationAttempt, type ClusterOperation, runOperation } from '../runner.ts'
 import {
   clearTokenSecrets,
   findUnsignedSecret,
@@ -56,9 +56,9 @@ const rotationsMax = 3
  */
 export async function rotateKeys(
   managed: ManagedCluster,
-  attempt: Attempt,
+  attempt: OperationAttempt,
   target: string,
-): Promise<Rotation> {
+): Promise<KeyRotation> {
   // Join tokens are signed with the key of store-ca.
   const subjects = rotationSubjects.filter(
     (one) => target === 'all' || one === target || (one === 'store-ca' && target === 'machines'),
@@ -86,7 +86,10 @@ export async function rotateKeys(
 }
 
 /** Returns the unfinished rotation if there is one, and otherwise a new one of `wanted`. @throws CliError */
-function admitRotation(managed: ManagedCluster, wanted: readonly RotationSubject[]): Entry<Rotation> {
+function admitRotation(
+  managed: ManagedCluster,
+  wanted: readonly RotationSubject[],
+): JournalEntry<KeyRotation> {
   const { platform, dir, cluster, supervisor, journal } = managed
   const refusal = (found: string, fixes: CliError['fixes']) =>
     new CliError({ code: 'E_OPERATION', message: 'cannot rotate the keys', found, fixes })
@@ -98,7 +101,7 @@ function admitRotation(managed: ManagedCluster, wanted: readonly RotationSubject
     const row = supervisor.remote?.state().machines.find(({ address }) => address === machine.address)
     if (row?.state !== 'up')
       throw refusal(`machine ${machine.address} is unreachable, and would be locked out`, [
-        returnOf(machine.address),
+        lostMachineFix(machine.address),
         removalOf(machine),
       ])
     if (row.version !== version)
@@ -111,14 +114,17 @@ function admitRotation(managed: ManagedCluster, wanted: readonly RotationSubject
   const local = readRotation(platform.files, dir)
   const unfinished = cluster.registry?.rotation ?? (isUnfinished(local) ? local : undefined)
   const { id = toHex(platform.crypto.randomBytes(4)), subjects = wanted } = unfinished ?? {}
-  return { ...newEntry<Rotation>({ kind: 'rotation', id, subjects }), isCommitted: unfinished !== undefined }
+  return {
+    ...newEntry<KeyRotation>({ kind: 'rotation', id, subjects }),
+    isCommitted: unfinished !== undefined,
+  }
 }
 
 export function rotationOperation(
   managed: ManagedCluster,
-  intent: Rotation,
+  intent: KeyRotation,
   signal: AbortSignal,
-): Operation<RotationFacts, RotationStep> {
+): ClusterOperation<RotationFacts, RotationStep> {
   const { platform, supervisor, dir } = managed
   return {
     observe: (timeoutMs) => observe(managed, timeoutMs),
@@ -140,7 +146,7 @@ export function rotationOperation(
         case 'announce': {
           const own = { [managed.cluster.machine?.number ?? 0]: readRotation(platform.files, dir) }
           const progress = { ...supervisor.remote?.state().rotations, ...own }
-          const change = (registry: Registry) => withRotation(registry, step, progress)
+          const change = (registry: MachineRegistry) => withRotation(registry, step, progress)
           return managed.otherMachines().changeRegistry(change, timeoutMs)
         }
         case 'sign-secrets':
@@ -184,7 +190,7 @@ async function findStaleObject(
     return withApi(platform, managed, findUnsignedSecret)
   if (stage !== 'trust' && stage !== 'drop') return undefined
   if (!subjects.includes('ca') && !subjects.includes('front-proxy-ca')) return undefined
-  const keysIn = (bundle: string) => entriesOf(bundle).map((entry) => platform.x509.publicKeyIn(entry))
+  const keysIn = (bundle: string) => bundleEntriesOf(bundle).map((entry) => platform.x509.publicKeyIn(entry))
   const isStale = ({ ca, bundle }: PublishedBundle): boolean => {
     const published = keysIn(bundle)
     const trusted = keysIn(platform.files.readText(`${paths.pki}/${ca}.crt`))
@@ -203,7 +209,7 @@ async function install(managed: ManagedCluster, goal: RotationGoal): Promise<voi
     const secret =
       cluster.machine && goal.subjects.includes('machines') ? toHex(crypto.randomBytes(32)) : undefined
     const roots = isWorker(cluster) ? [] : await obtainRoots(managed, goal)
-    return { roots, secret, secretDigest: secret && digestOf(crypto, secret) }
+    return { roots, secret, secretDigest: secret && hexDigestOf(crypto, secret) }
   }
   const local = readRotation(files, dir)
   writeRotation(files, dir, { ...(local?.id === goal.id ? local : await begin()), ...goal, isDone: false })

@@ -6,13 +6,13 @@
  *     check ─ back up ─ prepare ─ (release ─ start) for each process ═ commit ═ retire the old supervisor
  */
 import type { ProcessKind, ProcessSpec } from '../../definition/cluster-file.ts'
-import { type Obstacle, requireNoObstacle } from '../obstacles.ts'
+import { type OperationObstacle, requireNoObstacle } from '../obstacles.ts'
 import { CliError } from '../../../lib/component/cli-error.ts'
 import type { ClusterStatus } from '../../supervisor/cluster-status.ts'
-import type { Observation } from '../../supervisor/observation.ts'
+import type { ProcessObservation } from '../../supervisor/observation.ts'
 import { planReady, processOf } from '../changes/change-step.ts'
-import type { Progress } from '../../state/directory/journal.ts'
-import { once, type Step, type Wait, waitFor } from '../step.ts'
+import type { JournalProgress } from '../../state/directory/journal.ts'
+import { once, type OperationStep, type Wait, waitFor } from '../step.ts'
 
 export interface UpgradeFacts {
   /** In the order of their upgrade. */
@@ -20,17 +20,17 @@ export interface UpgradeFacts {
   /** Undefined if the old supervisor has exited. */
   readonly old: Pick<ClusterStatus, 'members' | 'processes'> | undefined
   /** Under the new supervisor. */
-  readonly processes: readonly Observation[]
+  readonly processes: readonly ProcessObservation[]
   /** The members, on any machine, whose own status says that they do not follow the leader. */
   readonly unhealthyMembers: readonly string[]
   /**
    * The faults and failed machines that stop those members or this machine's processes. From the first step
    * on, they include the upgrade's own kills.
    */
-  readonly obstacles: readonly Obstacle[]
+  readonly obstacles: readonly OperationObstacle[]
 }
 
-export type UpgradeStep = Step &
+export type UpgradeStep = OperationStep &
   (
     | { readonly kind: 'back-up' | 'prepare' | 'retire' }
     | { readonly kind: 'release' | 'start' | 'restart' | 'report'; readonly process: string }
@@ -57,7 +57,7 @@ export function inUpgradeOrder(
 }
 
 /** @throws CliError if a process has been stopped or keeps failing */
-export function planUpgrade(facts: UpgradeFacts, progress: Progress): UpgradeStep | Wait | undefined {
+export function planUpgrade(facts: UpgradeFacts, progress: JournalProgress): UpgradeStep | Wait | undefined {
   if (progress.completed.length === 0) requireNoObstacle('not healthy', facts.obstacles)
   const next =
     (progress.completed.length === 0 ? planHealth(facts) : undefined) ??
@@ -68,7 +68,7 @@ export function planUpgrade(facts: UpgradeFacts, progress: Progress): UpgradeSte
   return once<UpgradeStep>(progress, { kind: 'retire', name: 'stop the previous supervisor' })
 }
 
-function planMoves(facts: UpgradeFacts, progress: Progress): UpgradeStep | Wait | undefined {
+function planMoves(facts: UpgradeFacts, progress: JournalProgress): UpgradeStep | Wait | undefined {
   for (const { name: process } of facts.specs) {
     const report = once<UpgradeStep>(progress, { kind: 'report', name: `finish ${process}`, process })
     if (report === undefined) continue

@@ -6,7 +6,7 @@ import { messageOf, unreachable } from '../../../lib/platform/assert.ts'
 import { describeRow } from '../../../lib/faults/active/commands.ts'
 import { isPowerLoss } from '../../../lib/faults/active/active-fault.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
-import { replicasOf } from '../../supervisor/roles.ts'
+import { componentReplicasOf } from '../../supervisor/roles.ts'
 import { describeImpairment } from '../../../lib/faults/impairments/impairment.ts'
 import type { ClusterStatus } from '../../supervisor/cluster-status.ts'
 import { affecting, obstaclesIn } from '../obstacles.ts'
@@ -18,13 +18,13 @@ import { type ClusterFile, isWorker, readClusterFile } from '../../definition/cl
 import { replan } from '../../definition/cluster-plan.ts'
 import { writeConfiguration } from '../../definition/configuration.ts'
 import { fileTimestamp } from '../../state/store/member-data.ts'
-import { foundedMembership, membersOf } from '../../state/store/store-members.ts'
+import { foundedMembership, memberAddressesOf } from '../../state/store/store-members.ts'
 import type { ControlClient } from '../../supervisor/control-client.ts'
 import { type ManagedCluster, writePidFile } from '../managed-cluster.ts'
 import { version } from '../../version.ts'
 import type { Upgrade } from '../../state/directory/intent.ts'
-import type { Progress } from '../../state/directory/journal.ts'
-import type { Operation } from '../runner.ts'
+import type { JournalProgress } from '../../state/directory/journal.ts'
+import type { ClusterOperation } from '../runner.ts'
 import { inUpgradeOrder, planUpgrade, type UpgradeFacts, type UpgradeStep } from './upgrade-plan.ts'
 import { killOrphans, watchdogName } from '../../host/orphans.ts'
 
@@ -40,7 +40,7 @@ interface Handover {
 const stopGraceMs = 10_000
 const pollMs = 5
 
-export function upgradeOperation(handover: Handover): Operation<UpgradeFacts, UpgradeStep> {
+export function upgradeOperation(handover: Handover): ClusterOperation<UpgradeFacts, UpgradeStep> {
   const { managed, old, intent } = handover
   const { supervisor } = managed
   let leaders: readonly string[] | undefined
@@ -105,7 +105,7 @@ export async function restartReleased(
     faults: status.faults?.filter(({ kind }) => isPowerLoss(kind)) ?? [],
   }).filter(({ isShared }) => isShared)
   const names = only ? [only] : cluster.processes.map(({ name }) => name)
-  for (const { name, state } of replicasOf(status))
+  for (const { name, state } of componentReplicasOf(status))
     if (state === 'down' && names.includes(name) && affecting(off, [name]).length === 0)
       await old.act('start', name)
 }
@@ -120,7 +120,7 @@ async function findUnhealthyMembers(
   const following = statuses
     .map(({ status }) => (leader && status?.leaderId === leader ? status.name : undefined))
     .filter(isDefined)
-  return membersOf(managed.cluster)
+  return memberAddressesOf(managed.cluster)
     .filter(({ name }) => !following.includes(name))
     .map(({ name }) => name)
 }
@@ -199,7 +199,7 @@ async function endProcess({ processes, clock }: Platform, pid: number, signal: s
  * Returns the processes to the old supervisor, one at a time and in reverse, so that the cluster stays
  * available.
  */
-async function handBack({ managed, old }: Handover, { completed }: Progress): Promise<string> {
+async function handBack({ managed, old }: Handover, { completed }: JournalProgress): Promise<string> {
   const { supervisor } = managed
   if (completed.length === 0) return 'nothing has changed'
   const failed: string[] = []

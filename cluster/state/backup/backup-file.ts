@@ -20,7 +20,7 @@ import { toHex } from '../../../lib/platform/encoding/hex.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import { completeInTurns } from '../../../lib/platform/async/slices.ts'
-import { type ByteSource, readSnapshotStatus } from '../../../store/index.ts'
+import { type RandomAccessFile, readSnapshotStatus } from '../../../store/index.ts'
 import { CliError } from '../../../lib/component/cli-error.ts'
 import { type ClusterFile, parseClusterFile } from '../../definition/cluster-file.ts'
 
@@ -29,9 +29,9 @@ export interface Backup {
   readonly cluster: ClusterFile
   /** Keys and static pods, by path relative to the cluster's directory. */
   readonly files: ReadonlyMap<string, Uint8Array>
-  readonly snapshot: ByteSource
+  readonly snapshot: RandomAccessFile
   /** By node. */
-  readonly volumes?: ReadonlyMap<string, ByteSource> | undefined
+  readonly volumes?: ReadonlyMap<string, RandomAccessFile> | undefined
 }
 
 type Hashing = Pick<Platform, 'clock' | 'crypto'>
@@ -95,8 +95,8 @@ export async function readBackup(platform: Hashing & Pick<Platform, 'files'>, pa
   }
 }
 
-async function parseBackup(platform: Hashing, entries: readonly ByteSource[]): Promise<Backup> {
-  const named = (name: string): ByteSource => {
+async function parseBackup(platform: Hashing, entries: readonly RandomAccessFile[]): Promise<Backup> {
+  const named = (name: string): RandomAccessFile => {
     const entry = entries.find(({ path }) => path === name)
     if (entry === undefined) throw new Error(`it does not contain ${name}`)
     return entry
@@ -126,9 +126,9 @@ async function parseBackup(platform: Hashing, entries: readonly ByteSource[]): P
   }
 }
 
-async function entriesOf(clock: Clock, archive: ByteSource): Promise<readonly ByteSource[]> {
+async function entriesOf(clock: Clock, archive: RandomAccessFile): Promise<readonly RandomAccessFile[]> {
   const tar = extract()
-  const entries: ByteSource[] = []
+  const entries: RandomAccessFile[] = []
   let endOffset = 0
   const list = async () => {
     for await (const entry of tar) {
@@ -158,13 +158,17 @@ async function entriesOf(clock: Clock, archive: ByteSource): Promise<readonly By
   return entries
 }
 
-async function copyStream(clock: Clock, source: ByteSource, sink: NodeJS.WritableStream): Promise<void> {
+async function copyStream(
+  clock: Clock,
+  source: RandomAccessFile,
+  sink: NodeJS.WritableStream,
+): Promise<void> {
   for await (const chunk of chunksOf(clock, source))
     if (!sink.write(chunk)) await new Promise((resolve) => sink.once('drain', resolve))
   sink.end()
 }
 
-export async function* chunksOf(clock: Clock, source: ByteSource): AsyncGenerator<Uint8Array> {
+export async function* chunksOf(clock: Clock, source: RandomAccessFile): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < source.sizeBytes; at += chunkBytes) {
     if (at > 0) await sleep(clock, 0)
     yield Buffer.from(source.read(at, Math.min(chunkBytes, source.sizeBytes - at)))
@@ -174,7 +178,7 @@ export async function* chunksOf(clock: Clock, source: ByteSource): AsyncGenerato
 /** In the format of sha256sum. */
 export async function checksumsOf(
   { clock, crypto }: Hashing,
-  entries: readonly ByteSource[],
+  entries: readonly RandomAccessFile[],
 ): Promise<string> {
   let lines = ''
   for (const entry of entries) {
@@ -185,7 +189,7 @@ export async function checksumsOf(
   return lines
 }
 
-function bytesEntry(path: string, content: Uint8Array | string): ByteSource {
+function bytesEntry(path: string, content: Uint8Array | string): RandomAccessFile {
   const bytes = Buffer.from(content)
   return {
     path,
@@ -194,6 +198,6 @@ function bytesEntry(path: string, content: Uint8Array | string): ByteSource {
   }
 }
 
-function bytesOf(entry: ByteSource): Uint8Array {
+function bytesOf(entry: RandomAccessFile): Uint8Array {
   return entry.read(0, entry.sizeBytes)
 }

@@ -8,7 +8,7 @@ import { Slice, type Sliced } from '../../../lib/platform/async/slices.ts'
 import type { KeyValues } from '../../../store/index.ts'
 
 /** Without a value, it deletes the key. */
-export interface Write {
+export interface RewindWrite {
   readonly key: string
   readonly value?: Uint8Array
 }
@@ -67,7 +67,7 @@ export function* planRewind(
   current: KeyValues,
   saved: KeyValues,
   newUid: () => string,
-): Sliced<readonly (readonly Write[])[]> {
+): Sliced<readonly (readonly RewindWrite[])[]> {
   const wanted = yield* withRunningParts(current, saved, newUid)
   const isKept = (key: string, value: Uint8Array) => {
     if (isIgnored(key, value)) return true
@@ -77,15 +77,15 @@ export function* planRewind(
     if (other === undefined) return false
     return published.test(key) || Buffer.compare(other, value) === 0 || uidOf(other) === uidOf(value)
   }
-  const deletes: Write[] = []
+  const deletes: RewindWrite[] = []
   yield* forEach(current, (key, value) => isKept(key, value) || deletes.push({ key }))
   const deleted = new Set(deletes.map(({ key }) => key))
-  const puts: Write[] = []
+  const puts: RewindWrite[] = []
   yield* forEach(wanted, (key, value) => {
     const found = deleted.has(key) ? undefined : current.get(key)
     if (!found || (!published.test(key) && Buffer.compare(found, value) !== 0)) puts.push({ key, value })
   })
-  const isFoundation = ({ key }: Write) => foundation.test(key)
+  const isFoundation = ({ key }: RewindWrite) => foundation.test(key)
   return [
     deletes.filter((write) => !isFoundation(write)),
     deletes.filter(isFoundation),

@@ -4,7 +4,7 @@ import { uuid } from '../../../lib/platform/random.ts'
 import { completeInTurns } from '../../../lib/platform/async/slices.ts'
 import { prefixEnd, type StoreClient } from '../../../store/client/index.ts'
 import type { KeyValues } from '../../../store/index.ts'
-import { planRewind, type Write } from './rewind-plan.ts'
+import { planRewind, type RewindWrite } from './rewind-plan.ts'
 
 const registry = Buffer.from('/registry/')
 const pageKeys = 2000
@@ -40,8 +40,8 @@ export async function rewind(
 }
 
 /** Each write has its own revision, because a Kubernetes watch can resume only between revisions. */
-export async function writeAll(store: StoreClient, writes: readonly Write[]): Promise<void> {
-  const send = ({ key, value }: Write) => {
+export async function writeAll(store: StoreClient, writes: readonly RewindWrite[]): Promise<void> {
+  const send = ({ key, value }: RewindWrite) => {
     const operation = value ? ({ type: 'put', value } as const) : ({ type: 'delete' } as const)
     return store.txn({ compare: [], success: [{ ...operation, key: Buffer.from(key) }], failure: [] })
   }

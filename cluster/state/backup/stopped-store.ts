@@ -1,13 +1,13 @@
 /** Reads the store of a stopped cluster from copies of its members' directories. */
 import { type LogEnd, readLogEnd, salvageSnapshot } from '../../../store/index.ts'
 import { processesOfKind } from '../../definition/cluster-file.ts'
-import { lockDirectory } from '../directory/directory.ts'
+import { lockClusterDirectory } from '../directory/directory.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import type { ClusterPlatform } from '../../host/cluster-platform.ts'
 import { describeError } from '../../../lib/component/cli-error.ts'
 import { Journal } from '../directory/journal.ts'
 import { copyMember, hasMemberData } from '../store/member-data.ts'
-import { byNewestLog, membersOf } from '../store/store-members.ts'
+import { byNewestLog, memberAddressesOf } from '../store/store-members.ts'
 import { killOrphans } from '../../host/orphans.ts'
 
 /**
@@ -21,7 +21,7 @@ export async function snapshotStopped(
 ): Promise<string | undefined> {
   const { cluster, dir } = found
   const copy = (name: string) => copyMember(platform, found, { name, to: scratch, check: () => {} })
-  const lock = lockDirectory(platform, { dir, name: cluster.name })
+  const lock = lockClusterDirectory(platform, { dir, name: cluster.name })
   try {
     await killOrphans(platform, dir)
     if (
@@ -44,7 +44,7 @@ export async function snapshotStopped(
     const [best] = logs.filter(({ lastIndex }) => lastIndex > 0).sort(byNewestLog)
     if (best === undefined) throw new Error(problem)
     await salvageSnapshot(platform, await copy(best.name), { write })
-    const all = membersOf(cluster).map(({ name }) => name)
+    const all = memberAddressesOf(cluster).map(({ name }) => name)
     const unread = all.filter((name) => !logs.some((log) => log.name === name))
     const voting = logs.filter(({ name }) => name !== cluster.membership?.joining)
     if (2 * voting.length > all.length && !cluster.isRemoved) return undefined

@@ -5,11 +5,11 @@
 import { syncVolumeDisks } from '../../../kubelet/volumes/volume-disks.ts'
 import { removalCommand } from '../../../lib/platform/host/mounts.ts'
 import { treePath } from '../../../lib/platform/host/tree-path.ts'
-import type { ByteSource } from '../../../store/index.ts'
+import type { RandomAccessFile } from '../../../store/index.ts'
 import { clusterPaths } from '../../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import type { ClusterPlatform } from '../../host/cluster-platform.ts'
-import type { Command } from '../../host/network-tools.ts'
+import type { ToolCommand } from '../../host/network-tools.ts'
 import { runInUserNamespace } from '../../host/user-namespace.ts'
 import { fileSource } from '../store/member-data.ts'
 import { checksumsOf } from './backup-file.ts'
@@ -31,8 +31,8 @@ export async function archiveVolumes(
   platform: ClusterPlatform,
   found: FoundCluster,
   { prefix, mayBeTorn }: { readonly prefix: string; readonly mayBeTorn: boolean },
-): Promise<ReadonlyMap<string, ByteSource>> {
-  const archives = new Map<string, ByteSource>()
+): Promise<ReadonlyMap<string, RandomAccessFile>> {
+  const archives = new Map<string, RandomAccessFile>()
   for (let count = 0, last: string | undefined; count < copiesMax; count += 1) {
     let isQuiet = true
     for (const [node, directory] of volumeDirectories(found)) {
@@ -85,7 +85,7 @@ export async function removeVolumes(
 async function runAsOwner(
   platform: ClusterPlatform,
   { cluster }: FoundCluster,
-  [command, ...args]: Command,
+  [command, ...args]: ToolCommand,
   codeMax = 0,
 ): Promise<number> {
   const { code, stderr } = cluster.runtime.rootless

@@ -37,7 +37,7 @@ export function prepareDirectory(files: Files, dir: string): void {
 
 /** Deletes the directory of an `up` that was refused before it defined a cluster. False for any other. */
 export function removeUnusedDirectory(
-  platform: Parameters<typeof lockDirectory>[0],
+  platform: Parameters<typeof lockClusterDirectory>[0],
   shell: Shell,
   dir: string,
 ): boolean {
@@ -48,7 +48,7 @@ export function removeUnusedDirectory(
   if (!files.exists(marker) || !files.list(dir).every((name) => isUnused(`${dir}/${name}`))) return false
   requireAccess(shell, files, dir)
   // This throws if a running `up` has the lock, and is about to define a cluster here.
-  if (files.exists(run)) lockDirectory(platform, { dir, name: dir }).release()
+  if (files.exists(run)) lockClusterDirectory(platform, { dir, name: dir }).release()
   files.removeTree(dir)
   return true
 }
@@ -70,7 +70,7 @@ export function nameAt(files: Files, dir: string): string | undefined {
  * Ensures that a cluster has one supervisor. From then on, the processes that the directory records are its
  * own. @throws CliError E_ALREADY_RUNNING
  */
-export function lockDirectory(
+export function lockClusterDirectory(
   platform: { readonly disk: Disk; readonly files: Files; readonly processes: Processes },
   { dir, name }: { readonly dir: string; readonly name: string },
 ): { release(): void } {

@@ -13,14 +13,14 @@ export interface Reset {
 }
 
 /** Replaces keys. If another machine has begun a rotation, this one takes part in that instead. */
-export interface Rotation extends Omit<RotationGoal, 'stage'> {
+export interface KeyRotation extends Omit<RotationGoal, 'stage'> {
   readonly kind: 'rotation'
 }
 
 /** A change to a running cluster. `aside` is the directory for data that it retires. */
-export type Change =
+export type ChangeIntent =
   | Reset
-  | Rotation
+  | KeyRotation
   | { readonly kind: 'member add'; readonly name: string; readonly aside: string }
   | { readonly kind: 'member remove'; readonly name: string; readonly aside: string }
   | { readonly kind: 'member replace'; readonly name: string; readonly aside: string }
@@ -57,20 +57,20 @@ export interface Upgrade {
   readonly settings: Pick<ClusterSettings, 'kubernetesVersion' | 'isVersionNamed' | 'featureGates'>
 }
 
-export type Intent = Change | Rebuild | Upgrade
+export type Intent = ChangeIntent | Rebuild | Upgrade
 
-export function isChange(intent: Intent): intent is Change {
+export function isChange(intent: Intent): intent is ChangeIntent {
   return intent.kind !== 'rebuild' && intent.kind !== 'upgrade'
 }
 
 /** A new intent replaces an unfinished one with the same subject. */
-export function subjectOf(intent: Intent): string {
+export function intentSubjectOf(intent: Intent): string {
   if ('name' in intent) return intent.name
   return intent.kind === 'machine remove' ? `machine ${intent.machine.number}` : intent.kind
 }
 
 /** For messages, such as `member remove m2`. */
-export function titleOf(intent: Intent): string {
+export function intentTitleOf(intent: Intent): string {
   if ('name' in intent) return `${intent.kind} ${intent.name}`
   if (intent.kind === 'machine remove') return `${intent.kind} ${intent.machine.address}`
   return intent.kind === 'rebuild' ? intent.cause : intent.kind

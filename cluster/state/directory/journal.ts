@@ -8,16 +8,16 @@ import type { Platform } from '../../../lib/platform/platform.ts'
 import { clusterPaths } from '../../definition/cluster-file.ts'
 import { CliError } from '../../../lib/component/cli-error.ts'
 import { quoted } from '../../../lib/platform/encoding/shell-words.ts'
-import { type Intent, subjectOf } from './intent.ts'
+import { type Intent, intentSubjectOf } from './intent.ts'
 
-export interface Progress {
+export interface JournalProgress {
   /** Until the commit, the operation can be undone. Afterwards it is continued until it ends. */
   readonly isCommitted: boolean
   /** The names of the finished steps. The step after them may have taken effect too. */
   readonly completed: readonly string[]
 }
 
-export interface Entry<I extends Intent = Intent> extends Progress {
+export interface JournalEntry<I extends Intent = Intent> extends JournalProgress {
   readonly intent: I
 }
 
@@ -35,11 +35,13 @@ export class Journal {
   }
 
   /** Oldest first. @throws CliError if the file is damaged */
-  entries(): readonly Entry[] {
+  entries(): readonly JournalEntry[] {
     const { files } = this.#platform
     if (!files.exists(this.#path)) return []
     try {
-      const stored: { format: number; entries: readonly Entry[] } = JSON.parse(files.readText(this.#path))
+      const stored: { format: number; entries: readonly JournalEntry[] } = JSON.parse(
+        files.readText(this.#path),
+      )
       if (stored.format !== format)
         throw new Error(`it has format ${stored.format}, which needs a newer release`)
       return stored.entries
@@ -62,9 +64,9 @@ export class Journal {
   }
 
   /** Adds the entry, or replaces the one with its subject. */
-  record(entry: Entry): void {
-    const subject = subjectOf(entry.intent)
-    this.#write([...this.entries().filter(({ intent }) => subjectOf(intent) !== subject), entry])
+  record(entry: JournalEntry): void {
+    const subject = intentSubjectOf(entry.intent)
+    this.#write([...this.entries().filter(({ intent }) => intentSubjectOf(intent) !== subject), entry])
   }
 
   drop(isDropped: (intent: Intent) => boolean): void {
@@ -73,7 +75,7 @@ export class Journal {
     if (kept.length < entries.length) this.#write(kept)
   }
 
-  #write(entries: readonly Entry[]): void {
+  #write(entries: readonly JournalEntry[]): void {
     const { files, disk } = this.#platform
     if (entries.length > 0)
       return files.write(this.#path, `${JSON.stringify({ format, entries }, undefined, 2)}\n`, {
@@ -85,7 +87,7 @@ export class Journal {
   }
 }
 
-export function newEntry<I extends Intent>(intent: I): Entry<I> {
+export function newEntry<I extends Intent>(intent: I): JournalEntry<I> {
   return { intent, isCommitted: false, completed: [] }
 }
 
@@ -108,6 +110,6 @@ export function lockOperations(
 export const installMembersName = 'install the new data'
 
 /** While this is true of a rebuild, no member may start on this machine. */
-export function holdsMembers({ completed }: Progress): boolean {
+export function holdsMembers({ completed }: JournalProgress): boolean {
   return !completed.includes(installMembersName)
 }

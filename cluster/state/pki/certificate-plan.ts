@@ -6,8 +6,8 @@
  */
 import { type ClusterFile, isWorker, processesOfKind } from '../../definition/cluster-file.ts'
 import { apiserverAliasesOf, apiserversMax, bridgeAddressOf } from '../../definition/cluster-plan.ts'
-import { controlPlaneOf, groupOf } from '../../definition/machine-list.ts'
-import { nodeNameOf } from '../../definition/node-identity.ts'
+import { controlPlaneOf, machineGroupOf } from '../../definition/machine-list.ts'
+import { nodeNameOfId } from '../../definition/node-identity.ts'
 
 export type CaName = 'ca' | 'front-proxy-ca' | 'store-ca' | 'peer-ca'
 
@@ -38,7 +38,7 @@ export function planCertificates(cluster: ClusterFile): readonly CertificateSpec
   const own = isWorker(cluster) ? [] : [...storeCertificates(cluster), ...controlPlaneCertificates(cluster)]
   return [...own, ...nodeCertificates(cluster)].map((spec) =>
     machine && spec.authority === 'ca' && spec.usages.includes('client')
-      ? { ...spec, organizations: [...spec.organizations, groupOf(machine)] }
+      ? { ...spec, organizations: [...spec.organizations, machineGroupOf(machine)] }
       : spec,
   )
 }
@@ -143,7 +143,7 @@ function splitSans({ tlsSans = [] }: ClusterFile): Pick<CertificateSpec, 'dnsNam
 
 function nodeCertificates(cluster: ClusterFile): readonly CertificateSpec[] {
   const kubelets = processesOfKind(cluster, 'kubelet').flatMap(({ node, host }) =>
-    node === undefined ? [] : kubeletCertificates(node, host, nodeNameOf(cluster, node)),
+    node === undefined ? [] : kubeletCertificates(node, host, nodeNameOfId(cluster, node)),
   )
   // Fake nodes share one identity, which impersonates each of them.
   const fakes = [

@@ -11,7 +11,7 @@ import { type CaName, caNames, type CertificateSpec, planCertificates } from './
 import { CliError } from '../../../lib/component/cli-error.ts'
 import { type ClusterFile, clusterPaths, isWorker } from '../../definition/cluster-file.ts'
 import type { ClusterPlatform, X509 } from '../../host/cluster-platform.ts'
-import { applyRotation, bundleOf, entriesOf } from './rotation-file.ts'
+import { applyRotation, bundleOf, bundleEntriesOf } from './rotation-file.ts'
 import { quoted } from '../../../lib/platform/encoding/shell-words.ts'
 
 export interface CertificateFault {
@@ -135,7 +135,7 @@ export class CertificateStore {
       .map((one) => this.#x509.issuerCommonName(this.#read(`${one.name}.crt`)))
       .filter(isDefined)
     const renewed = await this.#x509.createCa({ commonName, ...(key ? { privateKey } : {}) })
-    const others = entriesOf(certificate).slice(1)
+    const others = bundleEntriesOf(certificate).slice(1)
     this.#writePair(name, { ...renewed, certificate: bundleOf([renewed.certificate, ...others]) })
   }
 

@@ -56,7 +56,7 @@ export async function createRoots(
   return [...roots, { name: 'sa', publicFile: 'sa.pub', publicText: publicKey, privateKey }]
 }
 
-export function entriesOf(bundle: string): readonly string[] {
+export function bundleEntriesOf(bundle: string): readonly string[] {
   return bundle.split(/\n{2,}/).flatMap((entry) => entry.trim() || [])
 }
 
@@ -76,7 +76,7 @@ export function applyRotation(files: Files, x509: X509, dir: string): void {
   const isIssuing = !isBefore(rotation.stage, 'issue')
   for (const { name, publicFile, publicText, privateKey } of rotation.roots) {
     const isNew = (entry: string) => x509.publicKeyIn(entry) === x509.publicKeyIn(privateKey)
-    const entries = entriesOf(read(publicFile))
+    const entries = bundleEntriesOf(read(publicFile))
     // Prefer the stored certificate of the new key, which may have been renewed since the rotation began.
     const own = entries.find(isNew) ?? publicText
     const old = rotation.stage === 'drop' ? [] : entries.filter((entry) => !isNew(entry))

@@ -1,5 +1,5 @@
 /** Clients with the administrator's credentials, each open for the duration of one callback. */
-import { type ApiClient, createApiClient } from '../../../lib/client/index.ts'
+import { type ComponentClient, createApiClient } from '../../../lib/client/index.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import type { GrpcChannel } from '../../../lib/platform/grpc.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
@@ -9,7 +9,7 @@ import { endpointOf } from '../../definition/configuration.ts'
 import { etcdEndpoints } from './etcd-engine.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import { clusterIdentity } from '../pki/identities.ts'
-import { membersOf } from './store-members.ts'
+import { memberAddressesOf } from './store-members.ts'
 
 const defaultTimeoutMs = 15_000
 const messageBytesMax = 16 * 1024 * 1024
@@ -34,7 +34,7 @@ export async function withStoreMember<T>(
   const { addresses, tls } = cluster.etcd
     ? etcdEndpoints(platform.files, cluster.etcd)
     : {
-        addresses: membersOf(cluster).map(({ client }) => client),
+        addresses: memberAddressesOf(cluster).map(({ client }) => client),
         tls: clusterIdentity(platform.files, dir, 'admin-store', 'store-ca'),
       }
   const channels = addresses.map((address) =>
@@ -62,7 +62,7 @@ export async function withStoreMember<T>(
 export async function withApi<T>(
   platform: Platform,
   { cluster, dir }: FoundCluster,
-  use: (api: ApiClient) => Promise<T>,
+  use: (api: ComponentClient) => Promise<T>,
 ): Promise<T> {
   const tls = clusterIdentity(platform.files, dir, 'admin')
   const api = createApiClient(platform, {

@@ -11,7 +11,7 @@ import type { EtcdEngine } from '../../definition/cluster-file.ts'
 import {
   openStore,
   readStoreTls,
-  type StoreFlags,
+  type StoreConnectionFlags,
   type StoreServers,
 } from '../../../apiserver/startup/store-connection.ts'
 
@@ -49,7 +49,7 @@ export function etcdEndpoints(
   return { addresses, tls: { http: undefined, https: tls ?? {}, skedia: tls }[scheme] }
 }
 
-function storeFlagsOf(engine: EtcdEngine): StoreFlags {
+function storeFlagsOf(engine: EtcdEngine): StoreConnectionFlags {
   return {
     etcdServers: serversOf(engine),
     ...(engine.caFile === undefined ? {} : { etcdCafile: engine.caFile }),

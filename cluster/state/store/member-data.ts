@@ -2,7 +2,7 @@
 import { formatTime, sleep } from '../../../lib/platform/clock.ts'
 import type { DiskFile } from '../../../lib/platform/disk.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
-import type { ByteSource, OfflineMember } from '../../../store/index.ts'
+import type { RandomAccessFile, OfflineMember } from '../../../store/index.ts'
 import { clusterPaths, storeTokenOf } from '../../definition/cluster-file.ts'
 import type { FoundCluster } from '../directory/location.ts'
 import type { ClusterPlatform } from '../../host/cluster-platform.ts'
@@ -91,7 +91,7 @@ export function createPrivateFile({ files, disk }: Pick<Platform, 'files' | 'dis
   return disk.open(path)
 }
 
-export function fileSource({ files }: Pick<Platform, 'files'>, path: string): ByteSource {
+export function fileSource({ files }: Pick<Platform, 'files'>, path: string): RandomAccessFile {
   return {
     path,
     sizeBytes: files.stat(path)?.sizeBytes ?? 0,

@@ -4,14 +4,14 @@ import { createStoreClient, type StoreClient } from '../../../store/client/index
 import type { FoundCluster } from '../directory/location.ts'
 import { renewingIdentity } from '../pki/identities.ts'
 import { openEtcdEngine } from './etcd-engine.ts'
-import { membersOf } from './store-members.ts'
+import { memberAddressesOf } from './store-members.ts'
 
 /** The cluster's own store, or the etcd that it uses. */
 export function openStoreOf(platform: Platform, found: FoundCluster): StoreClient {
   const { cluster, dir } = found
   if (cluster.etcd) return openEtcdEngine(platform, cluster.etcd)
   return createStoreClient(platform, {
-    endpoints: membersOf(cluster).map(({ client }) => client),
+    endpoints: memberAddressesOf(cluster).map(({ client }) => client),
     tls: renewingIdentity(platform, dir, 'admin-store', 'store-ca'),
   })
 }

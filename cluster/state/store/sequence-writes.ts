@@ -1,12 +1,12 @@
 /** The store writes of a `WriteProbe`. Each has its own key, whose version shows how often it applied. */
 import type { StoredWrite } from '../../../lib/faults/progress/write-record.ts'
-import type { CallOptions, RangeResponse, StoreClient } from '../../../store/client/index.ts'
+import type { StoreCallOptions, RangeResponse, StoreClient } from '../../../store/client/index.ts'
 
 export function putSequence(
   store: StoreClient,
   key: string,
   sequence: number,
-  options: CallOptions,
+  options: StoreCallOptions,
 ): Promise<unknown> {
   const encoder = new TextEncoder()
   const put = { type: 'put', key: encoder.encode(key), value: encoder.encode(`${sequence}`) } as const

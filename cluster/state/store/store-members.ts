@@ -6,7 +6,7 @@ import type { LogEnd } from '../../../store/index.ts'
 import {
   type ClusterFile,
   type Membership,
-  numberOf,
+  processNumberOf,
   processesOfKind,
   storeTokenOf,
 } from '../../definition/cluster-file.ts'
@@ -20,7 +20,7 @@ export interface MemberAddress {
   readonly peerUrl: string
 }
 
-export function membersOf(cluster: ClusterFile): readonly MemberAddress[] {
+export function memberAddressesOf(cluster: ClusterFile): readonly MemberAddress[] {
   if (cluster.machine)
     return controlPlaneOf(cluster).map(({ number }) => memberAddressOf(cluster, `m${number}`))
   return processesOfKind(cluster, 'store').map(({ name }) => memberAddressOf(cluster, name))
@@ -28,9 +28,11 @@ export function membersOf(cluster: ClusterFile): readonly MemberAddress[] {
 
 export function memberAddressOf(cluster: ClusterFile, name: string): MemberAddress {
   // This machine knows its new address before the registry does.
-  const machine = [cluster.machine, ...controlPlaneOf(cluster)].find((one) => one?.number === numberOf(name))
+  const machine = [cluster.machine, ...controlPlaneOf(cluster)].find(
+    (one) => one?.number === processNumberOf(name),
+  )
   const host = machine?.address ?? '127.0.0.1'
-  const { client, peer } = memberPorts(cluster.basePort, machine ? 1 : numberOf(name))
+  const { client, peer } = memberPorts(cluster.basePort, machine ? 1 : processNumberOf(name))
   return {
     name,
     client: { host, port: client },
@@ -49,7 +51,7 @@ export function initialMembersOf(cluster: ClusterFile, name: string): readonly M
   const { membership } = cluster
   return membership && !membership.joined.includes(name)
     ? membership.founders.map((founder) => memberAddressOf(cluster, founder))
-    : membersOf(cluster)
+    : memberAddressesOf(cluster)
 }
 
 export function membershipFlags(cluster: ClusterFile, name: string): readonly string[] {

@@ -5,11 +5,11 @@ import type { KubeObject } from '../../../lib/api/kind.ts'
 import { anyKind } from '../../../lib/api/meta/kind-definition.ts'
 import { serviceUnavailable } from '../../../lib/api/meta/status.ts'
 import type { ResourceClient, WatchEvent } from '../../../lib/client/index.ts'
-import { type ApiBackend, clientOf } from '../../../lib/client/model/api-backend.ts'
+import { type ApiBackend, clientOfBackend } from '../../../lib/client/model/api-backend.ts'
 import { emptyClient } from '../../../lib/client/model/discovery.ts'
 import { ModelApi } from '../../../lib/client/model/model-api.ts'
 import { ObjectLog } from '../../../lib/client/model/object-log.ts'
-import { Selection } from '../../../lib/client/model/read-model.ts'
+import { ModelSelection } from '../../../lib/client/model/read-model.ts'
 import { Simulation } from '../../sim/run/simulation.ts'
 import { Audit } from './audit.ts'
 
@@ -39,7 +39,9 @@ async function checkersOf(
   const originOf = () => ({ author: 'user', process: 'user' })
   const audit = new Audit({ objects, violate: (checker) => found.push(checker), isClosed: () => true })
   const connect = (server: ApiBackend): Client =>
-    audit.client(clientOf(server, originOf, emptyClient), originOf).resource(anyKind(configMaps), 'default')
+    audit
+      .client(clientOfBackend(server, originOf, emptyClient), originOf)
+      .resource(anyKind(configMaps), 'default')
   const first = await connect(backend).create(mapOf('a', '1'))
   await connect(backend).update(mapOf('a', '2'))
   await connect(backend).update(mapOf('a', '3'))
@@ -52,7 +54,7 @@ function watching(change: (events: WatchEvent<KubeObject>[]) => WatchEvent<KubeO
     ({ objects }) => ({
       watch: async (collection, options) => {
         const events = change([
-          ...new Selection(objects, collection, options).eventsAfter(Number(options.resourceVersion)),
+          ...new ModelSelection(objects, collection, options).eventsAfter(Number(options.resourceVersion)),
         ])
         return { read: async () => events.shift(), cancel: () => {} }
       },

@@ -11,7 +11,7 @@ import type { KubeObject } from '../../../lib/api/kind.ts'
 import { deepEqual, trusted, valueAt } from '../../../lib/api/meta/json.ts'
 import { ApiError, isNotFound } from '../../../lib/api/meta/status.ts'
 import {
-  type ApiClient,
+  type ComponentClient,
   keyOf,
   type ListOptions,
   type ListResult,
@@ -21,23 +21,23 @@ import {
 } from '../../../lib/client/index.ts'
 import {
   type ApiBackend,
-  backendOf,
+  apiBackendOf,
   type Collection,
-  clientOf,
+  clientOfBackend,
   describeWrite,
-  isRefusal,
-  type Origin,
-  type Write,
+  isDefiniteFailure,
+  type RequestOrigin,
+  type ApiWrite,
 } from '../../../lib/client/model/api-backend.ts'
 import { isLogged, type ObjectChange, type ObjectLog } from '../../../lib/client/model/object-log.ts'
-import { Selection } from '../../../lib/client/model/read-model.ts'
+import { ModelSelection } from '../../../lib/client/model/read-model.ts'
 import { isAboutToBeRemoved } from '../../../lib/client/model/write-model.ts'
 import {
   describeObject,
   listProblem,
   oldestAllowed,
   type PageEnd,
-  type Problem,
+  type ReadProblem,
   WatchCheck,
   type Window,
 } from './read-checks.ts'
@@ -50,7 +50,7 @@ import {
   successProblem,
 } from './write-checks.ts'
 
-export interface AuditOptions {
+export interface ApiAuditorOptions {
   readonly objects: ObjectLog
   readonly violate: (checker: string, message: string) => void
   /** Whether only audited clients write the object, so that each of its changes needs a cause. */
@@ -65,7 +65,7 @@ export interface AuditOptions {
 
 /** A write that may take effect. */
 interface OpenWrite {
-  readonly write: Write
+  readonly write: ApiWrite
   window: Window
   /** The write's change, once one is found that no other request can have made. */
   effect: ObjectChange | undefined
@@ -75,21 +75,25 @@ interface OpenWrite {
 const chargedKinds = new Set(['ResourceQuota', 'PodDisruptionBudget'])
 
 export class Audit {
-  readonly #options: AuditOptions
+  readonly #options: ApiAuditorOptions
   readonly #open = new Set<OpenWrite>()
   readonly #pages = new Map<string, PageEnd>()
   readonly #deferred: (() => void)[] = []
   /** The highest revision in any response. */
   #seen = 0
 
-  constructor(options: AuditOptions) {
+  constructor(options: ApiAuditorOptions) {
     this.#options = options
     options.objects.onChange((change) => this.check('API writes', '', () => this.#attribute(change)))
   }
 
   /** `adjust` can wrap the audited backend, to change requests before they are checked. */
-  client(inner: ApiClient, originOf: () => Origin, adjust = (backend: ApiBackend) => backend): ApiClient {
-    const backend = backendOf(inner)
+  client(
+    inner: ComponentClient,
+    originOf: () => RequestOrigin,
+    adjust = (backend: ApiBackend) => backend,
+  ): ComponentClient {
+    const backend = apiBackendOf(inner)
     const audited: ApiBackend = {
       get: (collection, name, options) =>
         isLogged(collection.kind) && !options.subresource
@@ -108,7 +112,7 @@ export class Audit {
           ? this.#write(backend, write)
           : backend.write(write),
     }
-    return clientOf(adjust(audited), originOf, inner)
+    return clientOfBackend(adjust(audited), originOf, inner)
   }
 
   /**
@@ -138,7 +142,7 @@ export class Audit {
   }
 
   /** Runs `find` now, or after `stop` if the log is behind. */
-  check(checker: string, subject: string | (() => string), find: () => Problem): void {
+  check(checker: string, subject: string | (() => string), find: () => ReadProblem): void {
     const run = (): void => {
       const problem = find()
       if (problem === undefined) return
@@ -204,7 +208,7 @@ export class Audit {
         revision: Number(list.resourceVersion),
         key: keyOf(last),
       })
-    const selection = new Selection(this.#options.objects, collection, options)
+    const selection = new ModelSelection(this.#options.objects, collection, options)
     this.check('API lists', subject, () => listProblem(selection, { options, window, after }, list))
     return list
   }
@@ -241,7 +245,7 @@ export class Audit {
         if (event)
           this.check('API watches', subject, () => {
             check ??= new WatchCheck(
-              new Selection(this.#options.objects, collection, options),
+              new ModelSelection(this.#options.objects, collection, options),
               options,
               window,
             )
@@ -252,7 +256,7 @@ export class Audit {
     }
   }
 
-  async #write(backend: ApiBackend, write: Write): Promise<unknown> {
+  async #write(backend: ApiBackend, write: ApiWrite): Promise<unknown> {
     const { objects, laterCeiling } = this.#options
     const open: OpenWrite = { write, window: { floor: this.#floor, ceiling: Infinity }, effect: undefined }
     const subject = (): string => `${describeWrite(write)} by ${write.origin.process}`
@@ -272,7 +276,7 @@ export class Audit {
       // A write whose outcome is unknown fails with 504. As in Kubernetes, a full range fails with 500.
       if (error instanceof ApiError && error.code === 500 && !error.message.includes('is full'))
         this.#options.violate('API writes', `${subject()} failed with 500: ${error.message}`)
-      if (!isRefusal(error)) throw error
+      if (!isDefiniteFailure(error)) throw error
       const window = this.#windowFrom(open.window.floor)
       open.window = window
       if (!laterCeiling || !isComposite(write)) this.#open.delete(open)
@@ -284,7 +288,7 @@ export class Audit {
     }
   }
 
-  #attribute(change: ObjectChange): Problem {
+  #attribute(change: ObjectChange): ReadProblem {
     const { objects, isClosed } = this.#options
     const { kind, key, revision, before, after } = change
     const causes = [...this.#open].filter(

@@ -11,11 +11,11 @@ import {
   type WatchEvent,
   type WatchOptions,
 } from '../../../lib/client/index.ts'
-import { revisionOf } from '../../../lib/client/model/object-log.ts'
-import type { Selection } from '../../../lib/client/model/read-model.ts'
+import { storeRevisionOf } from '../../../lib/client/model/object-log.ts'
+import type { ModelSelection } from '../../../lib/client/model/read-model.ts'
 
 /** A description of what is wrong, or undefined. */
-export type Problem = string | undefined
+export type ReadProblem = string | undefined
 
 /** `floor` is the store's revision when a request was sent. `ceiling` bounds it when the response arrived. */
 export interface Window {
@@ -39,10 +39,10 @@ export function oldestAllowed(resourceVersion: string | undefined, { floor }: Wi
 }
 
 export function listProblem(
-  selection: Selection,
+  selection: ModelSelection,
   request: { readonly options: ListOptions; readonly window: Window; readonly after: PageEnd | undefined },
   list: ListResult<KubeObject>,
-): Problem {
+): ReadProblem {
   const { options, window, after } = request
   const { resourceVersion, resourceVersionMatch: match, limit = 0 } = options
   const at = Number(list.resourceVersion)
@@ -68,7 +68,7 @@ interface Cursor {
 }
 
 export class WatchCheck {
-  readonly #selection: Selection
+  readonly #selection: ModelSelection
   #cursors: readonly Cursor[]
   #isInitialEndDue: boolean
   readonly #allowsBookmarks: boolean
@@ -76,11 +76,13 @@ export class WatchCheck {
   #catchesUpTo: number | undefined
 
   /** A watch without a resourceVersion does not say where it began, so every possible start is followed. */
-  constructor(selection: Selection, options: WatchOptions, window: Window) {
+  constructor(selection: ModelSelection, options: WatchOptions, window: Window) {
     const { resourceVersion, sendInitialEvents, allowWatchBookmarks } = options
     const oldest = oldestAllowed(resourceVersion, window)
     const isResume = Number(resourceVersion) > 0 && !sendInitialEvents
-    const later = isResume ? [] : [...selection.eventsAfter(oldest)].map(({ object }) => revisionOf(object))
+    const later = isResume
+      ? []
+      : [...selection.eventsAfter(oldest)].map(({ object }) => storeRevisionOf(object))
     const hasInitial = sendInitialEvents ?? !isResume
     this.#selection = selection
     this.#allowsBookmarks = allowWatchBookmarks !== false
@@ -93,7 +95,7 @@ export class WatchCheck {
   }
 
   /** `ceiling` bounds the store's revision. */
-  check(event: WatchEvent<KubeObject>, ceiling: number): Problem {
+  check(event: WatchEvent<KubeObject>, ceiling: number): ReadProblem {
     if (event.type === 'BOOKMARK' && !this.#allowsBookmarks) return 'got a bookmark, which it does not allow'
     const last = this.#cursors.at(-1)
     this.#cursors = this.#cursors.filter((cursor) => this.#advance(cursor, event, ceiling))
@@ -107,7 +109,7 @@ export class WatchCheck {
   }
 
   /** Describes an event that has not been delivered. */
-  findLag(): Problem {
+  findLag(): ReadProblem {
     const due = this.#cursors.map((cursor) => this.#due(cursor))
     return due.includes(undefined) ? undefined : due[0]
   }
@@ -128,13 +130,13 @@ export class WatchCheck {
       return deepEqual(initial.get(key), event.object) && initial.delete(key)
     }
     const next = this.#selection.eventsAfter(position).next().value
-    const at = event.type === 'BOOKMARK' ? Number(event.resourceVersion) : revisionOf(event.object)
+    const at = event.type === 'BOOKMARK' ? Number(event.resourceVersion) : storeRevisionOf(event.object)
     const isValid =
       event.type === 'BOOKMARK'
         ? event.isInitialEventsEnd === (this.#isInitialEndDue || this.#catchesUpTo !== undefined) &&
           at >= Math.max(position, this.#catchesUpTo ?? 0) &&
           at <= ceiling &&
-          !(next && revisionOf(next.object) <= at)
+          !(next && storeRevisionOf(next.object) <= at)
         : !this.#isInitialEndDue && deepEqual(event, next)
     if (isValid) cursor.position = at
     return isValid

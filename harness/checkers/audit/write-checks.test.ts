@@ -4,7 +4,7 @@ import { trusted } from '../../../lib/api/meta/json.ts'
 import { anyKind } from '../../../lib/api/meta/kind-definition.ts'
 import { conflict } from '../../../lib/api/meta/status.ts'
 import { serviceCIDRs } from '../../../lib/api/networking/service-cidr.ts'
-import type { Write } from '../../../lib/client/model/api-backend.ts'
+import type { ApiWrite } from '../../../lib/client/model/api-backend.ts'
 import { ObjectLog } from '../../../lib/client/model/object-log.ts'
 import { refusalProblem } from './write-checks.ts'
 
@@ -15,7 +15,7 @@ t.test('a ServiceCIDR may refuse a Service only once its deletion has begun', as
       { kind: anyKind(serviceCIDRs), key: 'extra', revision: index + 1, causes: [] },
       { apiVersion: 'networking.k8s.io/v1', kind: 'ServiceCIDR', metadata: { name: 'extra', ...metadata } },
     )
-  const write = trusted<Write>({
+  const write = trusted<ApiWrite>({
     verb: 'create',
     kind: services,
     namespace: 'default',

@@ -14,11 +14,16 @@ import { ApiError, isNamespaceTerminating } from '../../../lib/api/meta/status.t
 import { serviceCIDRs } from '../../../lib/api/networking/service-cidr.ts'
 import { podDisruptionBudgets } from '../../../lib/api/policy/pod-disruption-budget.ts'
 import { objectKey, splitKey } from '../../../lib/client/index.ts'
-import type { Write } from '../../../lib/client/model/api-backend.ts'
+import type { ApiWrite } from '../../../lib/client/model/api-backend.ts'
 import type { ObjectChange, ObjectLog } from '../../../lib/client/model/object-log.ts'
-import { Selection } from '../../../lib/client/model/read-model.ts'
-import { type Effect, effectOf, isAboutToBeRemoved, stepsOf } from '../../../lib/client/model/write-model.ts'
-import { describeObject, type Problem, type Window } from './read-checks.ts'
+import { ModelSelection } from '../../../lib/client/model/read-model.ts'
+import {
+  type WriteEffect,
+  effectOf,
+  isAboutToBeRemoved,
+  singleWritesOf,
+} from '../../../lib/client/model/write-model.ts'
+import { describeObject, type ReadProblem, type Window } from './read-checks.ts'
 
 /** Fields whose values depend on a server's clock or bookkeeping. */
 const unpredictable = /^(managedFields|resourceVersion|creationTimestamp|last\w+Time)$/
@@ -26,18 +31,18 @@ const unpredictable = /^(managedFields|resourceVersion|creationTimestamp|last\w+
 const admittedKinds = new Set(['Pod', 'PersistentVolumeClaim', 'CertificateSigningRequest'])
 
 /** Whether the write affects several objects or takes several steps. */
-export function isComposite({ verb, subresource }: Write): boolean {
+export function isComposite({ verb, subresource }: ApiWrite): boolean {
   return verb === 'deletecollection' || subresource === 'eviction'
 }
 
 /** Whether the write can have made the change. */
-export function explains(objects: ObjectLog, write: Write, { key, before, after }: ObjectChange): boolean {
+export function explains(objects: ObjectLog, write: ApiWrite, { key, before, after }: ObjectChange): boolean {
   const { name, namespace } = splitKey(key)
   const generateName = (after ?? before)?.metadata.generateName
   if (write.options.dryRun || write.namespace !== namespace) return false
   if (write.verb === 'deletecollection') {
     // The objects are selected first and deleted one by one, so their labels may have changed since.
-    const { matches } = new Selection(objects, write, write.options)
+    const { matches } = new ModelSelection(objects, write, write.options)
     if (!objects.states(write.kind, key, 0).some((state) => state && matches(state))) return false
   } else if (
     write.name === ''
@@ -45,7 +50,7 @@ export function explains(objects: ObjectLog, write: Write, { key, before, after 
       : write.name !== name
   )
     return false
-  return stepsOf(write, name).some((step) => {
+  return singleWritesOf(write, name).some((step) => {
     // A precondition names the pod's resourceVersion from before the marking, so the removal ignores it.
     const preconditions = { uid: step.options.preconditions?.uid }
     const rest = isAboutToBeRemoved(before) ? { ...step, options: { ...step.options, preconditions } } : step
@@ -55,13 +60,18 @@ export function explains(objects: ObjectLog, write: Write, { key, before, after 
   })
 }
 
-export function successProblem(objects: ObjectLog, write: Write, window: Window, response: unknown): Problem {
+export function successProblem(
+  objects: ObjectLog,
+  write: ApiWrite,
+  window: Window,
+  response: unknown,
+): ReadProblem {
   if (write.verb === 'deletecollection') return survivorProblem(objects, write, window)
   const hasObject = write.verb !== 'delete' && (write.subresource === '' || write.subresource === 'status')
   const returned = hasObject ? trusted<KubeObject>(response) : undefined
   const name = returned?.metadata.name ?? write.name
   const states = objects.states(write.kind, objectKey(write.namespace, name), window.floor, window.ceiling)
-  const step = stepsOf(write, name).at(-1) ?? write
+  const step = singleWritesOf(write, name).at(-1) ?? write
   const isExplained = states.some((state, index) => {
     const effect = attempt(step, state, returned)
     if (effect instanceof ApiError) return false
@@ -76,7 +86,12 @@ export function successProblem(objects: ObjectLog, write: Write, window: Window,
   return `succeeded with ${describeObject(returned)}, while the object was ${states.map(describeObject).join(', ')}`
 }
 
-export function refusalProblem(objects: ObjectLog, write: Write, window: Window, error: ApiError): Problem {
+export function refusalProblem(
+  objects: ObjectLog,
+  write: ApiWrite,
+  window: Window,
+  error: ApiError,
+): ReadProblem {
   const { kind, namespace, name } = write
   const { floor, ceiling } = window
   const term = write.options.fence?.term
@@ -112,7 +127,7 @@ export function refusalProblem(objects: ObjectLog, write: Write, window: Window,
   if (isComposite(write) && states.length > 1) return undefined
   // A request with several errors may be refused for any of them, so only "not found" must agree.
   const isRight = states.some((state) => {
-    const [step = write] = stepsOf(write, name)
+    const [step = write] = singleWritesOf(write, name)
     const effect = attempt(step, state, undefined)
     return effect instanceof ApiError && (effect.code === 404) === (error.code === 404)
   })
@@ -123,7 +138,7 @@ export function refusalProblem(objects: ObjectLog, write: Write, window: Window,
 /** Users are administrators, so only a quota or a missing ServiceAccount can forbid their writes. */
 function mayBeForbidden(
   objects: ObjectLog,
-  { origin, namespace }: Write,
+  { origin, namespace }: ApiWrite,
   { floor }: Window,
   error: ApiError,
 ): boolean {
@@ -134,7 +149,7 @@ function mayBeForbidden(
 }
 
 /** A budget protects only a pod that runs, and only while it is out of date or allows no disruption. */
-function mayBeDisruptive(objects: ObjectLog, write: Write, window: Window, error: ApiError): boolean {
+function mayBeDisruptive(objects: ObjectLog, write: ApiWrite, window: Window, error: ApiError): boolean {
   if (error.code !== 429 || !error.message.includes('disruption budget')) return true
   const { namespace, name } = write
   const isRunning = objects
@@ -150,8 +165,8 @@ function mayBeDisruptive(objects: ObjectLog, write: Write, window: Window, error
 }
 
 /** An object that matched during the whole request must be terminating afterwards. */
-function survivorProblem(objects: ObjectLog, write: Write, { floor, ceiling }: Window): Problem {
-  const selection = new Selection(objects, write, write.options)
+function survivorProblem(objects: ObjectLog, write: ApiWrite, { floor, ceiling }: Window): ReadProblem {
+  const selection = new ModelSelection(objects, write, write.options)
   const survivor = selection
     .listAt(floor)
     .find(({ metadata }) =>
@@ -164,10 +179,10 @@ function survivorProblem(objects: ObjectLog, write: Write, { floor, ceiling }: W
 
 /** `result` supplies the name and uid that the server chose. */
 function attempt(
-  write: Write,
+  write: ApiWrite,
   before: KubeObject | undefined,
   result: KubeObject | undefined,
-): Effect | ApiError {
+): WriteEffect | ApiError {
   const { name = write.name || 'generated', uid = '' } = result?.metadata ?? {}
   try {
     return effectOf(write, before, { nowMs: 0, name, uid })
@@ -178,7 +193,7 @@ function attempt(
 }
 
 function leadsTo(
-  effect: Effect | ApiError,
+  effect: WriteEffect | ApiError,
   before: KubeObject | undefined,
   after: KubeObject | undefined,
 ): boolean {

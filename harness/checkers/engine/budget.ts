@@ -11,7 +11,7 @@ export interface SearchLimits {
   readonly memoryBytes?: number
 }
 
-export const defaultLimits = { stepsMax: 200_000_000, timeoutMs: Infinity, memoryBytes: 256 * 2 ** 20 }
+export const defaultSearchLimits = { stepsMax: 200_000_000, timeoutMs: Infinity, memoryBytes: 256 * 2 ** 20 }
 
 export interface BudgetOptions extends SearchLimits {
   /** Required with `timeoutMs`. */
@@ -37,9 +37,9 @@ export class Budget {
 
   /** @throws RangeError */
   constructor({
-    stepsMax = defaultLimits.stepsMax,
-    timeoutMs = defaultLimits.timeoutMs,
-    memoryBytes = defaultLimits.memoryBytes,
+    stepsMax = defaultSearchLimits.stepsMax,
+    timeoutMs = defaultSearchLimits.timeoutMs,
+    memoryBytes = defaultSearchLimits.memoryBytes,
     nowMs,
     onProgress,
   }: BudgetOptions = {}) {

@@ -4,28 +4,28 @@
  */
 import { assert, defined } from '../../../lib/platform/assert.ts'
 import { byCall, byReturn } from '../../history/model-operation.ts'
-import type { Candidate } from './space.ts'
+import type { CandidateOperation } from './space.ts'
 
 /** An element of a list that is sorted `byDue`. */
-export interface Link {
-  readonly candidate: Candidate
+export interface FrontierNode {
+  readonly candidate: CandidateOperation
   /** Operations that overlap in time have different lanes. */
   lane: number
-  previous: Link | undefined
-  next: Link | undefined
+  previous: FrontierNode | undefined
+  next: FrontierNode | undefined
 }
 
 export class Frontier {
   /** The operation that returns first. Undefined when the order is complete. */
-  first: Link | undefined = undefined
+  first: FrontierNode | undefined = undefined
   /** How many operations, in the order of their calls, are in the order or in the frontier. */
   called = 0
-  readonly #links: readonly Link[]
+  readonly #links: readonly FrontierNode[]
   /** A state, `called`, and one bit for each lane that has an operation in the frontier. */
   readonly #key: Int32Array
-  #last: Link | undefined = undefined
+  #last: FrontierNode | undefined = undefined
 
-  constructor(completed: readonly Candidate[]) {
+  constructor(completed: readonly CandidateOperation[]) {
     this.#links = completed
       .toSorted(byCall)
       .map((candidate) => ({ candidate, lane: 0, previous: undefined, next: undefined }))
@@ -40,13 +40,13 @@ export class Frontier {
     return this.#key
   }
 
-  take(link: Link): void {
+  take(link: FrontierNode): void {
     this.#unlink(link)
     if (link.previous === undefined) this.#admit()
   }
 
   /** Undoes the latest `take`, before which `called` had the given value. */
-  putBack(link: Link, called: number): void {
+  putBack(link: FrontierNode, called: number): void {
     while (this.called > called) this.#unlink(defined(this.#links[--this.called], 'an admitted operation'))
     assert((link.previous ? link.previous.next : this.first) === link.next, 'moves are undone in reverse')
     this.#link(link)
@@ -65,19 +65,19 @@ export class Frontier {
     }
   }
 
-  #link(link: Link): void {
+  #link(link: FrontierNode): void {
     this.#join(link.previous, link)
     this.#join(link, link.next)
     this.#flip(link.lane)
   }
 
   /** The link remembers its neighbours, as in Knuth's dancing links. */
-  #unlink(link: Link): void {
+  #unlink(link: FrontierNode): void {
     this.#join(link.previous, link.next)
     this.#flip(link.lane)
   }
 
-  #join(left: Link | undefined, right: Link | undefined): void {
+  #join(left: FrontierNode | undefined, right: FrontierNode | undefined): void {
     if (left) left.next = right
     else this.first = right
     if (right) right.previous = left
@@ -91,12 +91,12 @@ export class Frontier {
 }
 
 /** The order of returns, without ties. */
-export function byDue(a: Candidate, b: Candidate): number {
+export function byDue(a: CandidateOperation, b: CandidateOperation): number {
   return a.returnMs - b.returnMs || a.callMs - b.callMs || a.index - b.index
 }
 
 /** @param links in the order of their calls @returns the number of lanes */
-function assignLanes(links: readonly Link[]): number {
+function assignLanes(links: readonly FrontierNode[]): number {
   const returning = links.toSorted((a, b) => byReturn(b.candidate, a.candidate))
   const free: number[] = []
   let count = 0

@@ -6,11 +6,11 @@ import { assert } from '../../../lib/platform/assert.ts'
 import { byCall } from '../../history/model-operation.ts'
 import { addTo } from '../sorted.ts'
 import type { Budget } from './budget.ts'
-import type { Candidate } from './space.ts'
+import type { CandidateOperation } from './space.ts'
 
 interface Kind {
   readonly firstCallMs: number
-  readonly members: readonly Candidate[]
+  readonly members: readonly CandidateOperation[]
   /** The uses of this kind in the selected set. The next member to use has the index `uses.length`. */
   readonly uses: Use[]
 }
@@ -29,8 +29,8 @@ export class PendingPool {
   readonly #budget: Budget
   #selected: Use | undefined = undefined
 
-  constructor(pending: readonly Candidate[], budget: Budget) {
-    const byKind = new Map<number, Candidate[]>()
+  constructor(pending: readonly CandidateOperation[], budget: Budget) {
+    const byKind = new Map<number, CandidateOperation[]>()
     for (const candidate of pending.toSorted(byCall)) addTo(byKind, candidate.kind, candidate)
     this.kinds = [...byKind.values()].map((members) => ({
       firstCallMs: members[0]?.callMs ?? 0,

@@ -11,16 +11,16 @@
 import { assert, defined } from '../../../lib/platform/assert.ts'
 import { isCompleted, isPending } from '../../history/model-operation.ts'
 import { type Budget, type Task, turnSteps } from './budget.ts'
-import { byDue, Frontier, type Link } from './frontier.ts'
+import { byDue, Frontier, type FrontierNode } from './frontier.ts'
 import { PendingPool, type Use } from './pending-pool.ts'
-import { type Candidate, illegal, type Placed, type Space } from './space.ts'
+import { type CandidateOperation, illegal, type Placed, type SearchSpace } from './space.ts'
 import { TupleTable } from './tuple-table.ts'
 
 export interface SearchResult {
   /** A valid order. If `stuck` is set, this is the partial order that got furthest in time. */
   readonly order: readonly Placed[]
   /** Set if there is no complete order: no order has this operation and all that return before it. */
-  readonly stuck: Candidate | undefined
+  readonly stuck: CandidateOperation | undefined
   /** Whether `stuck` would have to be next after `order`. */
   readonly isLongest: boolean
 }
@@ -35,8 +35,12 @@ export interface SearchResult {
  */
 type Mode = 'exact' | 'strict' | 'lenient' | 'unlimited'
 
-export function* findOrder(space: Space, budget: Budget, candidates = space.candidates): Task<SearchResult> {
-  const exact = new Search(space, candidates, budget, 'exact')
+export function* findOrder(
+  space: SearchSpace,
+  budget: Budget,
+  candidates = space.candidates,
+): Task<SearchResult> {
+  const exact = new LinearizationSearch(space, candidates, budget, 'exact')
   const running = new Set([exact])
   // Most searches hardly backtrack, so the approximations join only after this many turns.
   let turnsAlone = candidates.some(isPending) ? Math.ceil(candidates.length / 200) : Infinity
@@ -53,8 +57,8 @@ export function* findOrder(space: Space, budget: Budget, candidates = space.cand
     yield [...running].reduce((sum, { bytes }) => sum + bytes, space.bytes())
     if (--turnsAlone === 0)
       running
-        .add(new Search(space, candidates, budget, 'strict'))
-        .add(new Search(space, candidates, budget, 'lenient'))
+        .add(new LinearizationSearch(space, candidates, budget, 'strict'))
+        .add(new LinearizationSearch(space, candidates, budget, 'lenient'))
   }
 }
 
@@ -62,11 +66,11 @@ export function* findOrder(space: Space, budget: Budget, candidates = space.cand
 interface Node {
   readonly parent: Node | undefined
   /** Undefined at the start, and where an optional operation was left out. */
-  readonly placed: Candidate | undefined
+  readonly placed: CandidateOperation | undefined
   readonly state: number
   readonly used: Use | undefined
   /** The read-only operation that is the only move from here. */
-  forced: Link | undefined
+  forced: FrontierNode | undefined
   /** The next node of the same frame. */
   next: Node | undefined
 }
@@ -75,12 +79,12 @@ interface Node {
 interface Frame {
   readonly parent: Frame | undefined
   /** `taken` and `called` are what `Frontier.putBack` needs to restore the parent's frontier. */
-  readonly taken: Link | undefined
+  readonly taken: FrontierNode | undefined
   readonly called: number
   readonly dueMs: number
   /** The newest node, and the next move to try from it. */
   node: Node
-  move: Link | 'omit' | undefined
+  move: FrontierNode | 'omit' | undefined
   /** The oldest node after which some pending operation is untried, and the index of that one's kind. */
   source: Node | undefined
   kind: number
@@ -94,11 +98,11 @@ interface Visit {
 const candidateBytes = 300
 const visitBytes = 120
 
-export class Search {
+export class LinearizationSearch {
   readonly mode: Mode
   /** The operation that is due after the furthest order. Undefined once that order is complete. */
-  stuck: Candidate | undefined = undefined
-  readonly #space: Space
+  stuck: CandidateOperation | undefined = undefined
+  readonly #space: SearchSpace
   readonly #budget: Budget
   readonly #frontier: Frontier
   readonly #pool: PendingPool
@@ -110,7 +114,7 @@ export class Search {
   #frame: Frame | undefined = undefined
   #furthest: Node | undefined = undefined
 
-  constructor(space: Space, candidates: readonly Candidate[], budget: Budget, mode: Mode) {
+  constructor(space: SearchSpace, candidates: readonly CandidateOperation[], budget: Budget, mode: Mode) {
     budget.spend(10 * candidates.length)
     this.mode = mode
     this.#space = space
@@ -151,11 +155,11 @@ export class Search {
     return order.reverse()
   }
 
-  get #due(): Link {
+  get #due(): FrontierNode {
     return defined(this.#frontier.first, 'the operation that returns first')
   }
 
-  #tryCompleted(frame: Frame, move: Link | 'omit'): void {
+  #tryCompleted(frame: Frame, move: FrontierNode | 'omit'): void {
     const { node } = frame
     if (typeof move === 'string') {
       frame.move = this.#due
@@ -168,7 +172,7 @@ export class Search {
     if (state !== illegal && this.#isFirstOfKind(move)) this.#advance(node, move, move.candidate, state)
   }
 
-  #isFirstOfKind({ candidate: { kind, isOptional }, previous }: Link): boolean {
+  #isFirstOfKind({ candidate: { kind, isOptional }, previous }: FrontierNode): boolean {
     for (let link = previous; link; link = link.previous) {
       this.#budget.spend(1)
       if (link.candidate.kind === kind && link.candidate.isOptional === isOptional) return false
@@ -176,7 +180,7 @@ export class Search {
     return true
   }
 
-  #advance(parent: Node, link: Link, placed: Candidate | undefined, state: number): void {
+  #advance(parent: Node, link: FrontierNode, placed: CandidateOperation | undefined, state: number): void {
     const { called } = this.#frontier
     const used = this.mode === 'lenient' ? undefined : parent.used
     this.#frontier.take(link)
@@ -184,7 +188,7 @@ export class Search {
     else this.#frontier.putBack(link, called)
   }
 
-  #enter(node: Node, taken: Link | undefined, called: number): void {
+  #enter(node: Node, taken: FrontierNode | undefined, called: number): void {
     const source = this.#pool.kinds.length > 0 ? node : undefined
     const due = this.#frontier.first?.candidate
     const dueMs = due?.returnMs ?? Infinity

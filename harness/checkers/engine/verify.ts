@@ -8,7 +8,7 @@ import type { Interval } from '../../history/model-operation.ts'
  * @param apply performs an operation on one copy of the object, and says whether its response is legal
  * @returns why `order` is no linearization of `operations`, if it is none
  */
-export function flawOf<Operation extends Interval>(
+export function orderFlawOf<Operation extends Interval>(
   order: readonly Operation[],
   operations: readonly Operation[],
   apply: (operation: Operation) => boolean,

@@ -19,14 +19,14 @@ import {
   onCreate,
   onDelete,
   onUpdate,
-  type Problem,
-  type Rule,
+  type ReadProblem,
+  type SafetyRule,
   unless,
-  type View,
+  type ComponentView,
 } from './invariant.ts'
 
 /** The rules, by the name of the checker that reports them. */
-export const apiRules: Readonly<Record<string, readonly Rule[]>> = {
+export const apiRules: Readonly<Record<string, readonly SafetyRule[]>> = {
   'object identity': [{ kind: undefined, check: identityProblem }],
   'single binding': [
     onUpdate(pods, ({ spec: before }, { spec: after }) =>
@@ -80,7 +80,10 @@ export const apiRules: Readonly<Record<string, readonly Rule[]>> = {
   ],
 }
 
-function identityProblem({ kind, key, revision, before, after }: ObjectChange, { objects }: View): Problem {
+function identityProblem(
+  { kind, key, revision, before, after }: ObjectChange,
+  { objects }: ComponentView,
+): ReadProblem {
   if (!after) return undefined
   const { uid, creationTimestamp, generation = 0 } = after.metadata
   if (!before) {
@@ -97,7 +100,10 @@ function identityProblem({ kind, key, revision, before, after }: ObjectChange, {
   )
 }
 
-function namespaceProblem({ revision, before, after }: ObjectChange, { objects }: View): Problem {
+function namespaceProblem(
+  { revision, before, after }: ObjectChange,
+  { objects }: ComponentView,
+): ReadProblem {
   const namespace = after?.metadata.namespace
   if (before || namespace === undefined) return undefined
   return unless(
@@ -111,7 +117,7 @@ function allocationsOf({ spec }: Service): readonly (string | number)[] {
   return [...addresses, ...(spec.ports ?? []).flatMap(({ nodePort }) => nodePort || [])]
 }
 
-function allocationProblem(service: Service, objects: ObjectLog): Problem {
+function allocationProblem(service: Service, objects: ObjectLog): ReadProblem {
   const { type, clusterIP, ports = [] } = service.spec
   const own = allocationsOf(service)
   const others = objects.list(services).filter(({ metadata }) => metadata.uid !== service.metadata.uid)
@@ -132,7 +138,7 @@ function allocationProblem(service: Service, objects: ObjectLog): Problem {
 }
 
 /** The true usage of the resources that workloads limit. */
-export function usageOf(
+export function trueUsageOf(
   { metadata, spec }: ResourceQuota,
   objects: ObjectLog,
 ): Readonly<Record<string, number>> {
@@ -144,14 +150,14 @@ export function usageOf(
   }
 }
 
-export function usageProblem(quota: ResourceQuota, objects: ObjectLog): Problem {
-  const usage = usageOf(quota, objects)
+export function usageProblem(quota: ResourceQuota, objects: ObjectLog): ReadProblem {
+  const usage = trueUsageOf(quota, objects)
   const [name, used] =
     Object.entries(quota.status.used ?? {}).find(([each, count]) => Number(count) < (usage[each] ?? 0)) ?? []
   return name && `counts ${used} ${name}, but there are ${usage[name]}`
 }
 
-function chargeProblem({ status: before }: ResourceQuota, { status: after }: ResourceQuota): Problem {
+function chargeProblem({ status: before }: ResourceQuota, { status: after }: ResourceQuota): ReadProblem {
   const exceeded = Object.entries(after.used ?? {}).find(
     ([name, used]) => used !== before.used?.[name] && Number(used) > Number(after.hard?.[name]),
   )

@@ -8,7 +8,7 @@ import { isPodActive, isPodTerminal } from '../../../lib/api/core/pod-conditions
 import { pods } from '../../../lib/api/core/pod.ts'
 import { isConditionTrue } from '../../../lib/api/meta/conditions.ts'
 import { controllerOf, isControlledBy } from '../../../lib/api/meta/owner.ts'
-import { parseTime } from '../../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../../lib/api/meta/time.ts'
 import type { CronJob, Job, Pod } from '../../../lib/api/persisted.ts'
 import { keyOf } from '../../../lib/client/index.ts'
 import type { ObjectLog } from '../../../lib/client/model/object-log.ts'
@@ -16,20 +16,20 @@ import { isDefined } from '../../../lib/platform/narrowing.ts'
 import {
   countUids,
   firstProblem,
-  type Invariant,
+  type ControllerInvariant,
   isLive,
   on,
   onCreate,
   onDelete,
   onUpdate,
   ownedBy,
-  type Problem,
+  type ReadProblem,
   removesFinalizer,
-  termOf,
+  changeTermOf,
   unless,
-  type View,
+  type ComponentView,
 } from './invariant.ts'
-import { failureActionOf, indexesOf, outcomeProblem, totalOf } from './job-policies.ts'
+import { expectedFailureAction, parseIndexList, outcomeProblem, finishedPodCount } from './job-policies.ts'
 import { ownershipRules, podsOf, surplusProblem } from './pod-owners.ts'
 
 const tracking = 'batch.kubernetes.io/job-tracking'
@@ -44,11 +44,11 @@ const isExternal = ({ spec }: Job): boolean => spec.managedBy !== undefined
 const isIndexed = ({ spec }: Job): boolean => spec.completionMode === 'Indexed'
 
 /** Each pod is counted at most once, and nothing that was counted is forgotten. */
-function countingProblem(before: Job, after: Job, view: View): Problem {
+function countingProblem(before: Job, after: Job, view: ComponentView): ReadProblem {
   const { objects } = view
   const ever = ownedBy(objects.versions(pods, after.metadata.namespace, 0), after.metadata.uid)
-  const succeeded = totalOf(after, 'succeeded')
-  const failed = totalOf(after, 'failed')
+  const succeeded = finishedPodCount(after, 'succeeded')
+  const failed = finishedPodCount(after, 'failed')
   // As in Kubernetes, an adoption restores the tracking finalizer, so a pod that was counted counts again.
   // See "a Job counts a readopted pod again" in `transcripts/exemptions.txt`.
   const readopted = objects
@@ -69,7 +69,7 @@ function countingProblem(before: Job, after: Job, view: View): Problem {
     ) ??
     unless(failed <= failedMax, `counts ${failed} failed pods, which it never had`) ??
     unless(
-      succeeded >= totalOf(before, 'succeeded') && failed >= totalOf(before, 'failed'),
+      succeeded >= finishedPodCount(before, 'succeeded') && failed >= finishedPodCount(before, 'failed'),
       'has forgotten a finished pod',
     ) ??
     (isEnding(before) ? undefined : outcomeProblem(after, ever, view)) ??
@@ -85,9 +85,9 @@ function countingProblem(before: Job, after: Job, view: View): Problem {
 }
 
 /** The limit of active pods. A work queue, without `completions`, starts no pod after its first success. */
-function activeMaxOf(job: Job, view: View): number {
+function activeMaxOf(job: Job, view: ComponentView): number {
   const { parallelism, completions, podReplacementPolicy } = job.spec
-  const succeeded = totalOf(job, 'succeeded')
+  const succeeded = finishedPodCount(job, 'succeeded')
   const terminating = view.lasting(
     pods,
     job.metadata.namespace,
@@ -97,7 +97,7 @@ function activeMaxOf(job: Job, view: View): number {
   return Math.min(parallelism, (completions ?? (succeeded ? 0 : Infinity)) - succeeded) - terminating.length
 }
 
-export const jobInvariant: Invariant = {
+export const jobInvariant: ControllerInvariant = {
   rule: 'A Job runs no more pods than it needs, counts each finished pod exactly once, and ends when its policies say so.',
   safety: [
     ...ownershipRules(jobs),
@@ -115,7 +115,7 @@ export const jobInvariant: Invariant = {
           'retries its index too often',
         ) ??
         unless(
-          running.some(({ status }) => !indexesOf(status.completedIndexes).includes(index)),
+          running.some(({ status }) => !parseIndexList(status.completedIndexes).includes(index)),
           'repeats an index that has succeeded',
         ) ??
         surplusProblem(change, view, Math.max(...limits))
@@ -138,7 +138,8 @@ export const jobInvariant: Invariant = {
       if (!job || job.metadata.uid !== owner?.uid || isEnding(job)) return undefined
       // Nothing to check: an Indexed Job records the index of a success instead of its pod.
       if (isIndexed(job) && isSucceeded(pod)) return undefined
-      if (view.versionsOf(pods, pod).some((each) => failureActionOf(job, each) === 'Ignore')) return undefined
+      if (view.versionsOf(pods, pod).some((each) => expectedFailureAction(job, each) === 'Ignore'))
+        return undefined
       const isRecorded = history.some((each) =>
         each?.status.uncountedTerminatedPods?.[outcome]?.includes(pod.metadata.uid),
       )
@@ -174,11 +175,12 @@ function expiryMs(job: Job): number {
     ({ type, status }) => ['Complete', 'Failed'].includes(type) && status === 'True',
   )
   return (
-    (parseTime(ended?.lastTransitionTime) ?? Infinity) + (job.spec.ttlSecondsAfterFinished ?? Infinity) * 1000
+    (parseApiTime(ended?.lastTransitionTime) ?? Infinity) +
+    (job.spec.ttlSecondsAfterFinished ?? Infinity) * 1000
   )
 }
 
-export const ttlAfterFinishedInvariant: Invariant = {
+export const ttlAfterFinishedInvariant: ControllerInvariant = {
   rule: 'A finished Job is deleted when its current ttlSecondsAfterFinished has passed, and not before.',
   safety: [
     onDelete(jobs, (job, { wallMs }) => unless(expiryMs(job) <= wallMs, 'was deleted before it expired')),
@@ -190,7 +192,7 @@ export const ttlAfterFinishedInvariant: Invariant = {
 }
 
 const scheduledMsOf = ({ metadata }: Job): number => Number(metadata.name.split('-').at(-1)) * minuteMs
-const lastRunMs = ({ status }: CronJob): number => parseTime(status.lastScheduleTime) ?? 0
+const lastRunMs = ({ status }: CronJob): number => parseApiTime(status.lastScheduleTime) ?? 0
 
 const latenessMsMax = ({ spec }: CronJob): number => (spec.startingDeadlineSeconds ?? Infinity) * 1000
 const historyLimitOf = ({ spec }: CronJob, outcome: string): number =>
@@ -198,13 +200,13 @@ const historyLimitOf = ({ spec }: CronJob, outcome: string): number =>
 
 /** When the CronJob is due. Workloads schedule only minutes of the first UTC hour, in any time zone. */
 function dueTimesMs({ metadata, spec }: CronJob): number[] {
-  const createdMs = parseTime(metadata.creationTimestamp) ?? 0
+  const createdMs = parseApiTime(metadata.creationTimestamp) ?? 0
   const dayMs = createdMs - (createdMs % (1440 * minuteMs))
   const minutes = spec.schedule.split(' ')[0]?.split(',') ?? []
   return minutes.map((minute) => dayMs + Number(minute) * minuteMs).filter((dueMs) => dueMs > createdMs)
 }
 
-export const cronJobInvariant: Invariant = {
+export const cronJobInvariant: ControllerInvariant = {
   rule: 'A CronJob starts each due run once, within its deadline and concurrency policy, lists its running Jobs as active, and keeps its history.',
   safety: [
     // A leader must not repeat a run that it has recorded. The run's Job may be deleted already, so only a
@@ -213,7 +215,7 @@ export const cronJobInvariant: Invariant = {
       const record = view.objects
         .changesOf(cronJobs)
         .find(({ after }) => after && isControlledBy(job, after) && lastRunMs(after) >= scheduledMsOf(job))
-      const isKnown = record && [record, change].every((each) => view.isKnown(each, termOf(change)))
+      const isKnown = record && [record, change].every((each) => view.isKnown(each, changeTermOf(change)))
       return unless(!isKnown, 'repeats a run that its leader has recorded')
     }),
     onCreate(jobs, (job, view) => {

@@ -14,7 +14,7 @@ import {
 import { daemonSetInvariant } from './daemon-sets.ts'
 import { autoscalerInvariant, deploymentInvariant } from './deployments.ts'
 import { deviceTaintInvariant, resourceClaimInvariant } from './devices.ts'
-import type { Invariant } from './invariant.ts'
+import type { ControllerInvariant } from './invariant.ts'
 import { kubeletInvariant } from './kubelet.ts'
 import {
   disruptionInvariant,
@@ -50,7 +50,7 @@ import {
   volumeProtectionInvariant,
 } from './volumes.ts'
 
-export const invariants: Readonly<Record<string, Invariant>> = {
+export const invariants: Readonly<Record<string, ControllerInvariant>> = {
   kubelet: kubeletInvariant,
   scheduler: schedulerInvariant,
   'bootstrap-signer-controller': bootstrapSignerInvariant,

@@ -10,7 +10,7 @@ import { serviceAccounts } from '../../../lib/api/core/service-account.ts'
 import { isConditionTrue } from '../../../lib/api/meta/conditions.ts'
 import { canonicalJson, deepEqual } from '../../../lib/api/meta/json.ts'
 import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
-import { parseTime } from '../../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../../lib/api/meta/time.ts'
 import type {
   CertificateSigningRequest,
   ClusterRole,
@@ -20,7 +20,7 @@ import type {
 } from '../../../lib/api/persisted.ts'
 import { clusterRoles } from '../../../lib/api/rbac/cluster-role.ts'
 import type { ApiObject } from '../../../lib/client/index.ts'
-import { firstProblem, type Invariant, on, onDelete, onUpdate, unless } from './invariant.ts'
+import { firstProblem, type ControllerInvariant, on, onDelete, onUpdate, unless } from './invariant.ts'
 
 const hourMs = 3_600_000
 const accountType = 'kubernetes.io/service-account-token'
@@ -28,7 +28,7 @@ const kubeletSigner = 'kubernetes.io/kube-apiserver-client-kubelet'
 const signaturePrefix = 'jws-kubeconfig-'
 
 const ageMs = ({ metadata }: ApiObject, wallMs: number): number =>
-  wallMs - (parseTime(metadata.creationTimestamp) ?? wallMs)
+  wallMs - (parseApiTime(metadata.creationTimestamp) ?? wallMs)
 const accountNameOf = ({ metadata }: Secret): string =>
   metadata.annotations?.['kubernetes.io/service-account.name'] ?? ''
 
@@ -37,7 +37,7 @@ function belongsTo({ metadata }: Secret, account: ServiceAccount | undefined): b
   return account !== undefined && (uid === undefined || uid === account.metadata.uid)
 }
 
-export const accountTokenInvariant: Invariant = {
+export const accountTokenInvariant: ControllerInvariant = {
   rule: 'A token Secret is filled while its ServiceAccount exists, and is deleted only when that is gone.',
   safety: [
     on(secrets, (change, view) => {
@@ -73,7 +73,7 @@ export const accountTokenInvariant: Invariant = {
     ),
 }
 
-export const legacyTokenInvariant: Invariant = {
+export const legacyTokenInvariant: ControllerInvariant = {
   rule: 'Only an old, unused legacy token is invalidated or deleted.',
   safety: [
     on(secrets, ({ before }, { wallMs }) =>
@@ -85,14 +85,14 @@ export const legacyTokenInvariant: Invariant = {
   ],
 }
 
-const expiryMs = ({ data }: Secret): number => parseTime(atob(data?.['expiration'] ?? '')) ?? Infinity
+const expiryMs = ({ data }: Secret): number => parseApiTime(atob(data?.['expiration'] ?? '')) ?? Infinity
 const tokenIdOf = ({ data }: Secret): string => atob(data?.['token-id'] ?? '')
 const signersOf = (map: ConfigMap | undefined): string[] =>
   Object.keys(map?.data ?? {})
     .filter((key) => key.startsWith(signaturePrefix))
     .map((key) => key.slice(signaturePrefix.length))
 
-export const tokenCleanerInvariant: Invariant = {
+export const tokenCleanerInvariant: ControllerInvariant = {
   rule: 'A bootstrap token is deleted when it has expired, and not before.',
   safety: [
     onDelete(secrets, (secret, view) =>
@@ -105,7 +105,7 @@ export const tokenCleanerInvariant: Invariant = {
     ),
 }
 
-export const bootstrapSignerInvariant: Invariant = {
+export const bootstrapSignerInvariant: ControllerInvariant = {
   rule: 'cluster-info is signed with exactly the bootstrap tokens that exist, and is otherwise unchanged.',
   safety: [
     onUpdate(configMaps, (before, after, view) => {
@@ -132,7 +132,7 @@ export const bootstrapSignerInvariant: Invariant = {
 const has = ({ status }: CertificateSigningRequest, type: string): boolean =>
   isConditionTrue(status.conditions, type)
 
-export const certificateApprovalInvariant: Invariant = {
+export const certificateApprovalInvariant: ControllerInvariant = {
   rule: 'A certificate request is approved automatically only if it needs no manual approval.',
   safety: [
     onUpdate(certificateSigningRequests, (before, after) =>
@@ -153,7 +153,7 @@ export const certificateApprovalInvariant: Invariant = {
     ),
 }
 
-export const certificateSigningInvariant: Invariant = {
+export const certificateSigningInvariant: ControllerInvariant = {
   rule: 'A valid certificate request is signed once, and only after its approval.',
   safety: [
     onUpdate(certificateSigningRequests, (before, after) =>
@@ -176,7 +176,7 @@ export const certificateSigningInvariant: Invariant = {
     }),
 }
 
-export const certificateCleanerInvariant: Invariant = {
+export const certificateCleanerInvariant: ControllerInvariant = {
   rule: 'A certificate request is deleted only when it is old enough.',
   safety: [
     onDelete(certificateSigningRequests, (request, { wallMs }) =>
@@ -200,7 +200,7 @@ function aggregated({ aggregationRule }: ClusterRole, roles: readonly ClusterRol
   )
 }
 
-export const aggregationInvariant: Invariant = {
+export const aggregationInvariant: ControllerInvariant = {
   rule: 'An aggregated ClusterRole has exactly the rules of the roles that it selects.',
   safety: [
     onUpdate(clusterRoles, (_before, after, view) => {
@@ -222,7 +222,7 @@ export const aggregationInvariant: Invariant = {
     ),
 }
 
-export const policyStatusInvariant: Invariant = {
+export const policyStatusInvariant: ControllerInvariant = {
   rule: "A policy's status describes its current spec, which the controller does not change.",
   safety: [
     onUpdate(validatingAdmissionPolicies, (before, after) =>

@@ -23,18 +23,18 @@ import { sometimes } from '../../../lib/platform/instrumentation/coverage.ts'
 import {
   countUids,
   firstProblem,
-  type Invariant,
+  type ControllerInvariant,
   isLive,
   onCreate,
   onDelete,
   ownedBy,
-  type Problem,
-  termOf,
+  type ReadProblem,
+  changeTermOf,
   unless,
-  type View,
+  type ComponentView,
 } from './invariant.ts'
 import {
-  imageOf,
+  podImageOf,
   isAvailableAt,
   knownDeletions,
   ownershipRules,
@@ -42,7 +42,7 @@ import {
   surplusProblem,
   wantedImage,
 } from './pod-owners.ts'
-import { hashOf, hasLostRevision, historyProblem, historyRule } from './revisions.ts'
+import { revisionHashOf, hasLostRevision, historyProblem, historyRule } from './revisions.ts'
 
 /** The node that a daemon pod was created for. */
 function targetOf({ spec }: Pod): string {
@@ -77,8 +77,8 @@ const isManual = ({ spec }: DaemonSet): boolean => spec.updateStrategy.type === 
  * Whether the pod's revision differs from the DaemonSet's template in a field other than the image. That
  * happens to a pod that was adopted from an earlier DaemonSet.
  */
-function hasOtherTemplate(pod: Pod, set: DaemonSet, { objects }: View): boolean {
-  return objects.states(controllerRevisions, `${keyOf(set)}-${hashOf(pod)}`, 0).some((revision) => {
+function hasOtherTemplate(pod: Pod, set: DaemonSet, { objects }: ComponentView): boolean {
+  return objects.states(controllerRevisions, `${keyOf(set)}-${revisionHashOf(pod)}`, 0).some((revision) => {
     const spec = valueAt(revision, ['data', 'spec', 'template', 'spec'])
     return (
       spec &&
@@ -105,7 +105,7 @@ interface Daemons {
   readonly pods: readonly Pod[]
 }
 
-function daemonsOf(view: View, versions: readonly DaemonSet[]): ReadonlyMap<string, Daemons> {
+function daemonsOf(view: ComponentView, versions: readonly DaemonSet[]): ReadonlyMap<string, Daemons> {
   const owned = ownedBy(view.all(pods, versions[0]?.metadata.namespace), versions[0]?.metadata.uid).filter(
     isPodActive,
   )
@@ -121,11 +121,11 @@ function daemonsOf(view: View, versions: readonly DaemonSet[]): ReadonlyMap<stri
   )
 }
 
-const mayBeAvailable = (pod: Pod, versions: readonly DaemonSet[], { wallMs }: View): boolean =>
+const mayBeAvailable = (pod: Pod, versions: readonly DaemonSet[], { wallMs }: ComponentView): boolean =>
   versions.some((set) => isAvailableAt(wallMs, set, pod))
 
 /** Whether the pod was available in every recent state, so that no cache can have shown it otherwise. */
-function isSurelyAvailable(pod: Pod, versions: readonly DaemonSet[], view: View): boolean {
+function isSurelyAvailable(pod: Pod, versions: readonly DaemonSet[], view: ComponentView): boolean {
   const isSamePod = (state: Pod, set: DaemonSet): boolean =>
     state.metadata.uid === pod.metadata.uid && isControlledBy(state, set)
   // Leave out the change that is being judged, which may be this pod's deletion.
@@ -149,11 +149,15 @@ function limitOf(
 }
 
 /** A rollout gives up an available pod only within maxUnavailable, and with a surge only for another one. */
-function availabilityProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Problem {
+function availabilityProblem(pod: Pod, view: ComponentView, change: ObjectChange<Pod>): ReadProblem {
   const versions = view.owners(daemonSets, pod)
   const daemons = daemonsOf(view, versions)
   const own = daemons.get(targetOf(pod))
-  if (!own?.isWanted || !isSurelyAvailable(pod, versions, view) || !view.isKnown(change, termOf(change)))
+  if (
+    !own?.isWanted ||
+    !isSurelyAvailable(pod, versions, view) ||
+    !view.isKnown(change, changeTermOf(change))
+  )
     return undefined
   const deleted = knownDeletions(change, view)
   const isUnserved = ({ isWanted, pods: here }: Daemons): boolean =>
@@ -172,19 +176,19 @@ function availabilityProblem(pod: Pod, view: View, change: ObjectChange<Pod>): P
 }
 
 /** Checks maxSurge. A node surges while it has an available old pod, and a new one that is not available. */
-function surgeProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Problem {
+function surgeProblem(pod: Pod, view: ComponentView, change: ObjectChange<Pod>): ReadProblem {
   const versions = view.owners(daemonSets, pod)
   const daemons = daemonsOf(view, versions)
   const isOld = (each: Pod): boolean =>
-    imageOf(each) !== imageOf(pod) && isSurelyAvailable(each, versions, view)
+    podImageOf(each) !== podImageOf(pod) && isSurelyAvailable(each, versions, view)
   const isStarting = (each: Pod): boolean => {
     const history = view.objects
       .history(pods, keyOf(each))
       .filter(({ after }) => after?.metadata.uid === each.metadata.uid)
     return (
-      hashOf(each) === hashOf(pod) &&
+      revisionHashOf(each) === revisionHashOf(pod) &&
       history.at(-1)?.after === view.objects.get(pods, keyOf(each)) &&
-      history.slice(0, 1).every((creation) => view.isKnown(creation, termOf(change))) &&
+      history.slice(0, 1).every((creation) => view.isKnown(creation, changeTermOf(change))) &&
       history.every(
         ({ after }) =>
           after && isPodActive(after) && controllerOf(after) && !mayBeAvailable(after, versions, view),
@@ -200,7 +204,7 @@ function surgeProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Problem 
   return unless(count <= limit, `makes ${count} nodes surge, where maxSurge is ${limit}`)
 }
 
-export const daemonSetInvariant: Invariant = {
+export const daemonSetInvariant: ControllerInvariant = {
   rule: 'A DaemonSet has one current pod on each eligible node and none elsewhere, and replaces pods within the limits of its strategy.',
   safety: [
     ...ownershipRules(daemonSets),
@@ -239,7 +243,7 @@ export const daemonSetInvariant: Invariant = {
             (set) =>
               !isManual(set) &&
               !hasGeneration(pod, set) &&
-              (wantedImage(set) !== imageOf(pod) ||
+              (wantedImage(set) !== podImageOf(pod) ||
                 hasLostRevision(pod, set, view) ||
                 hasOtherTemplate(pod, set, view)),
           ),
@@ -267,7 +271,7 @@ export const daemonSetInvariant: Invariant = {
           here.every(
             (pod) =>
               isPodReady(pod) &&
-              (imageOf(pod) === wantedImage(set) || hasGeneration(pod, set) || isManual(set)),
+              (podImageOf(pod) === wantedImage(set) || hasGeneration(pod, set) || isManual(set)),
           )
         )
       }

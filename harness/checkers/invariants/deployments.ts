@@ -10,24 +10,24 @@ import { isPodActive, isPodTerminal } from '../../../lib/api/core/pod-conditions
 import { findCondition } from '../../../lib/api/meta/conditions.ts'
 import { resolveIntOrPercent } from '../../../lib/api/meta/int-or-string.ts'
 import { controllerOf } from '../../../lib/api/meta/owner.ts'
-import { parseTime } from '../../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../../lib/api/meta/time.ts'
 import type { Deployment, ReplicaSet } from '../../../lib/api/persisted.ts'
 import type { HPAScalingRules } from '../../../lib/api/types.ts'
 import {
   countUids,
   firstProblem,
-  type Invariant,
+  type ControllerInvariant,
   isLive,
   on,
   onCreate,
   onDelete,
   onUpdate,
   ownedBy,
-  type Problem,
+  type ReadProblem,
   unless,
-  type View,
+  type ComponentView,
 } from './invariant.ts'
-import { replicasOf, wantedImage } from './pod-owners.ts'
+import { desiredReplicasOf, wantedImage } from './pod-owners.ts'
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0)
 
@@ -39,7 +39,7 @@ function isComplete(deployment: Deployment): boolean {
   const counts = [replicas, updatedReplicas, availableReplicas]
   return (
     observedGeneration === deployment.metadata.generation &&
-    counts.every((count) => count === replicasOf(deployment))
+    counts.every((count) => count === desiredReplicasOf(deployment))
   )
 }
 
@@ -47,11 +47,12 @@ function isComplete(deployment: Deployment): boolean {
  * The Deployment, if all recent writes of its controller belong to one rollout between two ReplicaSets. While
  * the spec keeps changing, a stale cache can lead Kubernetes' algorithm beyond its bounds.
  */
-function steadyOwner(view: View, set: ReplicaSet): Deployment | undefined {
+function steadyOwner(view: ComponentView, set: ReplicaSet): Deployment | undefined {
   const versions = view.owners(deployments, set)
   const first = versions[0]
   const last = versions.at(-1)
-  if (!first || !last || replicasOf(first) !== replicasOf(last) || last.spec.paused) return undefined
+  if (!first || !last || desiredReplicasOf(first) !== desiredReplicasOf(last) || last.spec.paused)
+    return undefined
   const changeCount = (last.metadata.generation ?? 0) - (first.metadata.generation ?? 0)
   const sets = ownedBy(view.all(replicaSets, set.metadata.namespace), last.metadata.uid)
   const isUndisturbed = sets.every(
@@ -67,23 +68,25 @@ function steadyOwner(view: View, set: ReplicaSet): Deployment | undefined {
  * Proportional scaling takes no account of availability. It is in progress until every active ReplicaSet
  * records the Deployment's new size, which can be long after the change of the spec.
  */
-function isScaling(before: ReplicaSet, after: ReplicaSet, view: View): boolean {
+function isScaling(before: ReplicaSet, after: ReplicaSet, view: ComponentView): boolean {
   const recordedSize = ({ metadata }: ReplicaSet): unknown =>
     metadata.annotations?.['deployment.kubernetes.io/desired-replicas']
   const sets = ownedBy(view.objects.list(replicaSets, after.metadata.namespace), controllerOf(after)?.uid)
-  return [before, ...sets].some((set) => replicasOf(set) > 0 && recordedSize(set) !== recordedSize(after))
+  return [before, ...sets].some(
+    (set) => desiredReplicasOf(set) > 0 && recordedSize(set) !== recordedSize(after),
+  )
 }
 
-function scalingProblem(view: View, set: ReplicaSet, previous: ReplicaSet | undefined): Problem {
+function scalingProblem(view: ComponentView, set: ReplicaSet, previous: ReplicaSet | undefined): ReadProblem {
   const deployment = steadyOwner(view, set)
-  const before = previous ? replicasOf(previous) : 0
-  if (!deployment || replicasOf(set) === before) return undefined
+  const before = previous ? desiredReplicasOf(previous) : 0
+  if (!deployment || desiredReplicasOf(set) === before) return undefined
   const { namespace, uid } = deployment.metadata
-  const wanted = replicasOf(deployment)
+  const wanted = desiredReplicasOf(deployment)
   const sets = ownedBy(view.objects.list(replicaSets, namespace), uid)
   const old = sets.filter((each) => wantedImage(each) !== wantedImage(deployment))
   const { type, rollingUpdate } = deployment.spec.strategy
-  const isGrowing = replicasOf(set) > before
+  const isGrowing = desiredReplicasOf(set) > before
   if (type === 'Recreate') {
     // As upstream, a change of `replicas` first scales the active set, even an old one that was adopted.
     const rivals = before > 0 ? sets.filter((each) => wantedImage(each) !== wantedImage(set)) : old
@@ -92,11 +95,11 @@ function scalingProblem(view: View, set: ReplicaSet, previous: ReplicaSet | unde
       .lasting(pods, namespace, (pod) => (before > 0 ? isPodActive(pod) : !isPodTerminal(pod)))
       .filter((pod) => rivals.some(({ metadata }) => metadata.uid === controllerOf(pod)?.uid))
     return unless(
-      !isGrowing || sum(rivals.map(replicasOf)) + running.length === 0,
+      !isGrowing || sum(rivals.map(desiredReplicasOf)) + running.length === 0,
       'was scaled up before the old pods were gone',
     )
   }
-  const total = sum(sets.map(replicasOf))
+  const total = sum(sets.map(desiredReplicasOf))
   const limit = wanted + resolveIntOrPercent(rollingUpdate?.maxSurge ?? 0, wanted, true)
   if (isGrowing)
     return unless(total <= limit, `was scaled up to a total of ${total} replicas, where ${limit} are allowed`)
@@ -105,9 +108,9 @@ function scalingProblem(view: View, set: ReplicaSet, previous: ReplicaSet | unde
   )
   // Only one set with the wanted template is current. An adopted twin counts as old (kubernetes#40415).
   const availableWith = ({ metadata, status }: ReplicaSet): number =>
-    sum(sets.filter((each) => each.metadata.uid !== metadata.uid).map(replicasOf)) +
+    sum(sets.filter((each) => each.metadata.uid !== metadata.uid).map(desiredReplicasOf)) +
     (status.availableReplicas ?? 0)
-  const available = Math.max(sum(old.map(replicasOf)), ...updated.map(availableWith))
+  const available = Math.max(sum(old.map(desiredReplicasOf)), ...updated.map(availableWith))
   const needed = minAvailableOf(deployment)
   const isOld = wantedImage(set) !== wantedImage(deployment)
   return unless(
@@ -117,9 +120,9 @@ function scalingProblem(view: View, set: ReplicaSet, previous: ReplicaSet | unde
 }
 
 /** Checks that a step of a rollout leaves enough available pods, even while the spec keeps changing. */
-function availabilityProblem(before: ReplicaSet, after: ReplicaSet, view: View): Problem {
+function availabilityProblem(before: ReplicaSet, after: ReplicaSet, view: ComponentView): ReadProblem {
   const availableOf = (set: ReplicaSet): number =>
-    Math.min(replicasOf(set), set.status.availableReplicas ?? 0)
+    Math.min(desiredReplicasOf(set), set.status.availableReplicas ?? 0)
   if (availableOf(after) >= availableOf(before)) return undefined
   const { namespace, uid } = after.metadata
   const versions = view.owners(deployments, after)
@@ -135,7 +138,7 @@ function availabilityProblem(before: ReplicaSet, after: ReplicaSet, view: View):
   return unless(left >= needed, `gave up working pods, leaving ${left} where the rollout must keep ${needed}`)
 }
 
-function oldSetCountMax(deployment: Deployment, view: View): number {
+function oldSetCountMax(deployment: Deployment, view: ComponentView): number {
   const { namespace, uid } = deployment.metadata
   const isCurrent = (set: ReplicaSet): boolean =>
     controllerOf(set)?.uid === uid && wantedImage(set) === wantedImage(deployment)
@@ -144,13 +147,13 @@ function oldSetCountMax(deployment: Deployment, view: View): number {
 }
 
 function minAvailableOf(deployment: Deployment): number {
-  const wanted = replicasOf(deployment)
+  const wanted = desiredReplicasOf(deployment)
   return (
     wanted - resolveIntOrPercent(deployment.spec.strategy.rollingUpdate?.maxUnavailable ?? 0, wanted, false)
   )
 }
 
-export const deploymentInvariant: Invariant = {
+export const deploymentInvariant: ControllerInvariant = {
   rule: 'A Deployment has one ReplicaSet for each template, and rolls out within maxSurge and maxUnavailable.',
   safety: [
     onCreate(replicaSets, (set, view) => {
@@ -174,7 +177,7 @@ export const deploymentInvariant: Invariant = {
     onUpdate(replicaSets, availabilityProblem),
     onUpdate(deployments, (before, after, { wallMs }) => {
       const sinceMs =
-        parseTime(findCondition(before.status.conditions, 'Progressing')?.lastUpdateTime) ?? wallMs
+        parseApiTime(findCondition(before.status.conditions, 'Progressing')?.lastUpdateTime) ?? wallMs
       const isLate = wallMs - sinceMs >= after.spec.progressDeadlineSeconds * 1000
       return unless(
         isLate || hasTimedOut(before) || !hasTimedOut(after),
@@ -195,7 +198,10 @@ export const deploymentInvariant: Invariant = {
       const owners = view.owners(deployments, set)
       const isOld = hasOlderTwin || owners.some((each) => wantedImage(each) !== wantedImage(set))
       return (
-        unless(isOld && replicasOf(set) + (set.status.replicas ?? 0) === 0, 'was deleted while in use') ??
+        unless(
+          isOld && desiredReplicasOf(set) + (set.status.replicas ?? 0) === 0,
+          'was deleted while in use',
+        ) ??
         unless(
           owners.some((owner) => oldSetCountMax(owner, view) > owner.spec.revisionHistoryLimit),
           'was deleted within the revisionHistoryLimit',
@@ -210,7 +216,9 @@ export const deploymentInvariant: Invariant = {
         return unless(status.observedGeneration === metadata.generation, 'has an outdated status')
       const sets = ownedBy(objects.list(replicaSets, metadata.namespace), metadata.uid)
       const old = sets.filter((set) => wantedImage(set) !== wantedImage(deployment))
-      const isScaled = sum(sets.map(replicasOf)) === replicasOf(deployment) && sum(old.map(replicasOf)) === 0
+      const isScaled =
+        sum(sets.map(desiredReplicasOf)) === desiredReplicasOf(deployment) &&
+        sum(old.map(desiredReplicasOf)) === 0
       return (
         unless(
           isScaled && isComplete(deployment) && !hasTimedOut(deployment),
@@ -230,22 +238,22 @@ function stepMaxOf(rules: HPAScalingRules | undefined, isFirstStep: boolean): nu
   return isFirstStep && policy?.type === 'Pods' && others.length === 0 ? policy.value : Infinity
 }
 
-export const autoscalerInvariant: Invariant = {
+export const autoscalerInvariant: ControllerInvariant = {
   rule: 'An autoscaler keeps its target between minReplicas and maxReplicas.',
   safety: [
     {
       kind: undefined,
       check: ({ kind, key, before, after, causes }, view) => {
         if (!kind.scale || !before || !after) return undefined
-        const replicas = replicasOf(after)
+        const replicas = desiredReplicasOf(after)
         const [direction, limit] =
-          replicas > replicasOf(before)
+          replicas > desiredReplicasOf(before)
             ? (['scaleUp', 'minReplicas'] as const)
             : (['scaleDown', 'maxReplicas'] as const)
         const steps = view.objects
           .history(kind, key)
           .filter((each) => each.causes[0]?.origin.author === causes[0]?.origin.author)
-        const step = Math.abs(replicas - replicasOf(before))
+        const step = Math.abs(replicas - desiredReplicasOf(before))
         const isAllowed = view
           .all(horizontalPodAutoscalers, after.metadata.namespace)
           .some(

@@ -5,19 +5,19 @@
 import { pods } from '../../../lib/api/core/pod.ts'
 import { isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
 import type { Pod } from '../../../lib/api/persisted.ts'
-import { claimNamesOf } from '../../../lib/api/resource/pod-claims.ts'
+import { resourceClaimNamesOf } from '../../../lib/api/resource/pod-claims.ts'
 import { resourceClaims } from '../../../lib/api/resource/resource-claim.ts'
 import { resourceSlices } from '../../../lib/api/resource/resource-slice.ts'
 import type { ResourceV1ResourceClaim as Claim } from '../../../lib/api/types.ts'
 import {
   firstProblem,
-  type Invariant,
+  type ControllerInvariant,
   isLive,
   onDelete,
   onUpdate,
-  type Rule,
+  type SafetyRule,
   unless,
-  type View,
+  type ComponentView,
 } from './invariant.ts'
 
 const devicesOf = ({ status }: Claim): string[] =>
@@ -25,8 +25,8 @@ const devicesOf = ({ status }: Claim): string[] =>
 const consumersOf = ({ status }: Claim) => status?.reservedFor ?? []
 
 /** Whether a device of the pod has binding conditions, which the scheduler awaits in PreBind (KEP-5007). */
-export function waitsForDevices(pod: Pod, view: View): boolean {
-  return claimNamesOf(pod)
+export function waitsForDevices(pod: Pod, view: ComponentView): boolean {
+  return resourceClaimNamesOf(pod)
     .flatMap((name) => view.states(resourceClaims, pod.metadata.namespace, name))
     .some((claim) =>
       claim?.status.allocation?.devices?.results?.some(({ bindingConditions }) => bindingConditions),
@@ -34,7 +34,7 @@ export function waitsForDevices(pod: Pod, view: View): boolean {
 }
 
 /** The scheduler allocates a device only once, and binds a pod only after its claims are reserved. */
-export const allocationRules: readonly Rule[] = [
+export const allocationRules: readonly SafetyRule[] = [
   onUpdate(resourceClaims, (before, after, { objects }) => {
     const held = objects.list(resourceClaims).flatMap(devicesOf)
     const twice = devicesOf(after).find(
@@ -45,7 +45,7 @@ export const allocationRules: readonly Rule[] = [
   onUpdate(pods, (before, after, view) => {
     if (before.spec.nodeName === after.spec.nodeName) return undefined
     const { namespace, uid } = after.metadata
-    const unreserved = claimNamesOf(after).find(
+    const unreserved = resourceClaimNamesOf(after).find(
       (name) =>
         !view
           .states(resourceClaims, namespace, name)
@@ -55,7 +55,7 @@ export const allocationRules: readonly Rule[] = [
   }),
 ]
 
-export const resourceClaimInvariant: Invariant = {
+export const resourceClaimInvariant: ControllerInvariant = {
   rule: 'A ResourceClaim stays reserved and allocated exactly as long as a pod uses it.',
   safety: [
     onUpdate(resourceClaims, (before, after, { objects }) => {
@@ -86,7 +86,7 @@ export const resourceClaimInvariant: Invariant = {
     }),
 }
 
-export const deviceTaintInvariant: Invariant = {
+export const deviceTaintInvariant: ControllerInvariant = {
   rule: 'A pod is evicted for a device only if that device has a taint that it does not tolerate.',
   safety: [
     onDelete(pods, (pod, view) => {
@@ -97,7 +97,7 @@ export const deviceTaintInvariant: Invariant = {
         .map(({ name }) => name)
       const used = view
         .all(resourceClaims, pod.metadata.namespace)
-        .filter(({ metadata }) => claimNamesOf(pod).includes(metadata.name))
+        .filter(({ metadata }) => resourceClaimNamesOf(pod).includes(metadata.name))
         .flatMap(devicesOf)
       return unless(
         used.some((device) => tainted.includes(device)),

@@ -21,42 +21,46 @@ import {
   type ObjectChange,
   type ObjectLog,
   type Storage,
-  type Stored,
+  type LoggedObject,
 } from '../../../lib/client/model/object-log.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
-import type { Problem } from '../audit/read-checks.ts'
+import type { ReadProblem } from '../audit/read-checks.ts'
 
-export type { Problem }
+export type { ReadProblem }
 
-export interface Rule {
+export interface SafetyRule {
   /** The kind whose changes the rule checks. Undefined for all kinds. */
   readonly kind: Storage<unknown> | undefined
-  readonly check: (change: ObjectChange, view: View) => Problem
+  readonly check: (change: ObjectChange, view: ComponentView) => ReadProblem
 }
 
-export interface Invariant {
+export interface ControllerInvariant {
   /** What the invariant demands, in one sentence for the reader of a report. */
   readonly rule: string
   /** Checked on each change that the component makes. */
-  readonly safety: readonly Rule[]
+  readonly safety: readonly SafetyRule[]
   /** Checked on each call of a storage driver when it is sent, because no change in the log records it. */
-  readonly checkCall?: (method: unknown, request: unknown, view: View) => Problem
+  readonly checkCall?: (method: unknown, request: unknown, view: ComponentView) => ReadProblem
   /** Describes what the component has yet to do. After the faults, a run waits until nothing is left. */
-  readonly findWork?: (objects: ObjectLog, wallMs: number) => Problem
+  readonly findWork?: (objects: ObjectLog, wallMs: number) => ReadProblem
 }
 
 export function on<T extends ApiObject>(
   kind: Kind<T>,
-  check: (change: ObjectChange<T>, view: View) => Problem,
-): Rule {
+  check: (change: ObjectChange<T>, view: ComponentView) => ReadProblem,
+): SafetyRule {
   return { kind, check: trusted(check) }
 }
 
 /** Judges new objects. */
 export function onCreate<T extends ApiObject>(
   kind: Kind<T>,
-  check: (object: NoInfer<Stored<T>>, view: View, change: NoInfer<ObjectChange<T>>) => Problem,
-): Rule {
+  check: (
+    object: NoInfer<LoggedObject<T>>,
+    view: ComponentView,
+    change: NoInfer<ObjectChange<T>>,
+  ) => ReadProblem,
+): SafetyRule {
   return on(kind, (change, view) =>
     change.after && !change.before ? check(change.after, view, change) : undefined,
   )
@@ -66,12 +70,12 @@ export function onCreate<T extends ApiObject>(
 export function onUpdate<T extends ApiObject>(
   kind: Kind<T>,
   check: (
-    before: NoInfer<Stored<T>>,
-    after: NoInfer<Stored<T>>,
-    view: View,
+    before: NoInfer<LoggedObject<T>>,
+    after: NoInfer<LoggedObject<T>>,
+    view: ComponentView,
     change: NoInfer<ObjectChange<T>>,
-  ) => Problem,
-): Rule {
+  ) => ReadProblem,
+): SafetyRule {
   return on(
     kind,
     (change, view) => change.before && change.after && check(change.before, change.after, view, change),
@@ -81,8 +85,12 @@ export function onUpdate<T extends ApiObject>(
 /** Judges the first step of a deletion. */
 export function onDelete<T extends ApiObject>(
   kind: Kind<T>,
-  check: (object: NoInfer<Stored<T>>, view: View, change: NoInfer<ObjectChange<T>>) => Problem,
-): Rule {
+  check: (
+    object: NoInfer<LoggedObject<T>>,
+    view: ComponentView,
+    change: NoInfer<ObjectChange<T>>,
+  ) => ReadProblem,
+): SafetyRule {
   return on(kind, (change, view) =>
     change.before && beginsDeletion(change) ? check(change.before, view, change) : undefined,
   )
@@ -105,15 +113,15 @@ export function removesFinalizer({ before, after }: ObjectChange<ApiObject>, fin
 }
 
 /** Returns `problem` unless the condition holds. */
-export function unless(condition: unknown, problem: string): Problem {
+export function unless(condition: unknown, problem: string): ReadProblem {
   return condition ? undefined : problem
 }
 
 /** The first problem of any object, prefixed with its name. */
 export function firstProblem<T extends ApiObject>(
   objects: readonly T[],
-  find: (object: T) => Problem,
-): Problem {
+  find: (object: T) => ReadProblem,
+): ReadProblem {
   for (const object of objects) {
     const problem = find(object)
     if (problem !== undefined) return `${object.kind} ${keyOf(object)} ${problem}`
@@ -129,12 +137,12 @@ export function countUids(objects: readonly ApiObject[]): number {
   return new Set(objects.map(({ metadata }) => metadata.uid)).size
 }
 
-export function termOf({ causes }: ObjectChange<ApiObject>): ObservedTerm | undefined {
+export function changeTermOf({ causes }: ObjectChange<ApiObject>): ObservedTerm | undefined {
   return causes[0]?.origin.term
 }
 
 /** The log as a component may have seen it when it made a change. */
-export class View {
+export class ComponentView {
   readonly objects: ObjectLog
   readonly wallMs: number
   readonly #findHorizon: () => number
@@ -164,7 +172,7 @@ export class View {
     kind: Storage<T>,
     namespace: string | undefined,
     name: string,
-  ): (Stored<T> | undefined)[] {
+  ): (LoggedObject<T> | undefined)[] {
     return this.objects.states(kind, objectKey(namespace, name), this.horizon)
   }
 
@@ -176,14 +184,14 @@ export class View {
     seen: ObjectChange<ApiObject>,
     kind: Storage<T>,
     name: string,
-  ): (Stored<T> | undefined)[] {
+  ): (LoggedObject<T> | undefined)[] {
     const creation = this.objects.history(seen.kind, seen.key).findLast(({ before }) => !before)
     const key = objectKey(seen.before?.metadata.namespace, name)
     return this.objects.states(kind, key, Math.max(this.horizon, creation?.revision ?? 0))
   }
 
   /** The recent versions of one object. */
-  versionsOf<T extends ApiObject>(kind: Storage<T>, { metadata }: Identified<object>): Stored<T>[] {
+  versionsOf<T extends ApiObject>(kind: Storage<T>, { metadata }: Identified<object>): LoggedObject<T>[] {
     const { namespace, name, uid } = metadata
     return this.states(kind, namespace, name)
       .map((state) => (state && state.metadata.uid === uid ? state : undefined))
@@ -191,7 +199,7 @@ export class View {
   }
 
   /** The recent versions of the object's controller. */
-  owners<T extends ApiObject>(kind: Storage<T>, object: ApiObject): Stored<T>[] {
+  owners<T extends ApiObject>(kind: Storage<T>, object: ApiObject): LoggedObject<T>[] {
     const owner = controllerOf(object)
     if (!owner) return []
     const { name, uid } = owner
@@ -199,7 +207,7 @@ export class View {
   }
 
   /** The recent versions of all objects. */
-  all<T extends ApiObject>(kind: Storage<T>, namespace?: string): Stored<T>[] {
+  all<T extends ApiObject>(kind: Storage<T>, namespace?: string): LoggedObject<T>[] {
     return this.objects.versions(kind, namespace, this.horizon)
   }
 
@@ -207,8 +215,8 @@ export class View {
   lasting<T extends ApiObject>(
     kind: Storage<T>,
     namespace: string | undefined,
-    holds: (object: Stored<T>) => unknown,
-  ): Stored<T>[] {
+    holds: (object: LoggedObject<T>) => unknown,
+  ): LoggedObject<T>[] {
     return this.objects
       .list(kind, namespace)
       .filter(({ metadata }) =>

@@ -7,12 +7,12 @@ import { isConditionTrue } from '../../../lib/api/meta/conditions.ts'
 import { trusted, valueAt } from '../../../lib/api/meta/json.ts'
 import type { Job, Namespace, Node, Pod, PodDisruptionBudget } from '../../../lib/api/persisted.ts'
 import type { ApiObject } from '../../../lib/client/index.ts'
-import type { Write } from '../../../lib/client/model/api-backend.ts'
+import type { ApiWrite } from '../../../lib/client/model/api-backend.ts'
 import type { ObjectChange } from '../../../lib/client/model/object-log.ts'
 import { beginsDeletion } from './invariant.ts'
 
 /** The beginning of a reconcile, a periodic task or a preemption. */
-export interface Decision {
+export interface DecisionStart {
   /** The store's revision at that moment. */
   readonly revision: number
 }
@@ -63,7 +63,7 @@ export function isIrreversible(change: ObjectChange): boolean {
 }
 
 /** A call of a storage driver, other than a question about its capabilities. */
-export function isIrreversibleCall({ subresource, body }: Write): boolean {
+export function isIrreversibleCall({ subresource, body }: ApiWrite): boolean {
   return subresource === 'storage' && String(valueAt(body, ['method'])).endsWith('Volume')
 }
 

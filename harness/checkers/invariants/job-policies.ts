@@ -1,15 +1,15 @@
 /** When a Job must end, and when it must not: its limits, its pod failure policy and its success policy. */
 import { isConditionTrue } from '../../../lib/api/meta/conditions.ts'
-import { parseTime } from '../../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../../lib/api/meta/time.ts'
 import type { Job, Pod } from '../../../lib/api/persisted.ts'
-import { countUids, isLive, type Problem, unless, type View } from './invariant.ts'
+import { countUids, isLive, type ReadProblem, unless, type ComponentView } from './invariant.ts'
 
-export function totalOf({ status }: Job, outcome: 'succeeded' | 'failed'): number {
+export function finishedPodCount({ status }: Job, outcome: 'succeeded' | 'failed'): number {
   return (status[outcome] ?? 0) + (status.uncountedTerminatedPods?.[outcome]?.length ?? 0)
 }
 
 /** The action of the first rule that matches a failed pod. */
-export function failureActionOf({ spec }: Job, { status }: Pod): string | undefined {
+export function expectedFailureAction({ spec }: Job, { status }: Pod): string | undefined {
   if (status.phase !== 'Failed') return undefined
   const code = status.containerStatuses?.[0]?.state?.terminated?.exitCode
   const rule = spec.podFailurePolicy?.rules.find(({ onExitCodes, onPodConditions }) =>
@@ -21,7 +21,7 @@ export function failureActionOf({ spec }: Job, { status }: Pod): string | undefi
 }
 
 /** Reads a text such as `0,2-4`. */
-export function indexesOf(text: string | undefined): number[] {
+export function parseIndexList(text: string | undefined): number[] {
   return (text ? text.split(',') : []).flatMap((range) => {
     const [first = 0, last = first] = range.split('-').map(Number)
     return Array.from({ length: last - first + 1 }, (_, offset) => first + offset)
@@ -31,25 +31,25 @@ export function indexesOf(text: string | undefined): number[] {
 /** The reasons to end that follow from the Job's own status. */
 function evidentReasons(job: Job): Readonly<Record<string, unknown>> {
   const { backoffLimit, maxFailedIndexes = Infinity, completions = 1, successPolicy } = job.spec
-  const completed = indexesOf(job.status.completedIndexes)
-  const lost = indexesOf(job.status.failedIndexes)
+  const completed = parseIndexList(job.status.completedIndexes)
+  const lost = parseIndexList(job.status.failedIndexes)
   return {
-    BackoffLimitExceeded: totalOf(job, 'failed') > backoffLimit,
+    BackoffLimitExceeded: finishedPodCount(job, 'failed') > backoffLimit,
     MaxFailedIndexesExceeded: lost.length > maxFailedIndexes,
     FailedIndexes: lost.length > 0 && lost.length + completed.length >= completions,
     SuccessPolicy: successPolicy?.rules.some(
       ({ succeededCount = 0, succeededIndexes }) =>
         completed.length >= succeededCount &&
-        indexesOf(succeededIndexes).every((index) => completed.includes(index)),
+        parseIndexList(succeededIndexes).every((index) => completed.includes(index)),
     ),
   }
 }
 
 /** Judges a new status of a Job that had no outcome. `ever` are all versions of its pods. */
-export function outcomeProblem(job: Job, ever: readonly Pod[], view: View): Problem {
+export function outcomeProblem(job: Job, ever: readonly Pod[], view: ComponentView): ReadProblem {
   const { spec, status } = job
   const deadlineMs =
-    (parseTime(status.startTime) ?? Infinity) + (spec.activeDeadlineSeconds ?? Infinity) * 1000
+    (parseApiTime(status.startTime) ?? Infinity) + (spec.activeDeadlineSeconds ?? Infinity) * 1000
   const evident = evidentReasons(job)
   const { type, reason } = status.conditions?.find((each) => each.type !== 'Suspended') ?? {}
   if (type !== 'FailureTarget' && !spec.suspend && deadlineMs < view.horizonWallMs)
@@ -62,9 +62,9 @@ export function outcomeProblem(job: Job, ever: readonly Pod[], view: View): Prob
     BackoffLimitExceeded:
       spec.template.spec.restartPolicy === 'OnFailure' &&
       ever.some((pod) => pod.status.containerStatuses?.[0]?.restartCount),
-    CompletionsReached: totalOf(job, 'succeeded') >= (spec.completions ?? 1),
+    CompletionsReached: finishedPodCount(job, 'succeeded') >= (spec.completions ?? 1),
     DeadlineExceeded: deadlineMs <= view.wallMs,
-    PodFailurePolicy: ever.some((pod) => failureActionOf(job, pod) === 'FailJob'),
+    PodFailurePolicy: ever.some((pod) => expectedFailureAction(job, pod) === 'FailJob'),
   }
   const isSuccess = ['CompletionsReached', 'SuccessPolicy'].includes(reason)
   return unless(
@@ -73,13 +73,13 @@ export function outcomeProblem(job: Job, ever: readonly Pod[], view: View): Prob
   )
 }
 
-function failurePolicyProblem(job: Job, ever: readonly Pod[]): Problem {
+function failurePolicyProblem(job: Job, ever: readonly Pod[]): ReadProblem {
   const { spec, status } = job
   const miscounted = status.uncountedTerminatedPods?.failed?.find((uid) => {
-    const actions = ever.flatMap((pod) => (pod.metadata.uid === uid && failureActionOf(job, pod)) || [])
+    const actions = ever.flatMap((pod) => (pod.metadata.uid === uid && expectedFailureAction(job, pod)) || [])
     return actions.length > 0 && actions.every((action) => action === 'Ignore' || action === 'FailJob')
   })
-  const premature = indexesOf(status.failedIndexes).find((index) => {
+  const premature = parseIndexList(status.failedIndexes).find((index) => {
     const failed = ever.filter(
       (pod) =>
         pod.metadata.annotations?.['batch.kubernetes.io/job-completion-index'] === String(index) &&
@@ -87,7 +87,7 @@ function failurePolicyProblem(job: Job, ever: readonly Pod[]): Problem {
     )
     return (
       countUids(failed) <= (spec.backoffLimitPerIndex ?? Infinity) &&
-      !failed.some((pod) => failureActionOf(job, pod) === 'FailIndex')
+      !failed.some((pod) => expectedFailureAction(job, pod) === 'FailIndex')
     )
   })
   return (

@@ -6,24 +6,24 @@ import { matchesRequiredNodeAffinity } from '../../../lib/api/core/node-affinity
 import { nodes } from '../../../lib/api/core/node.ts'
 import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
-import { parseTime } from '../../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../../lib/api/meta/time.ts'
 import type { Pod } from '../../../lib/api/persisted.ts'
 import type { Probe } from '../../../lib/api/types.ts'
 import { keyOf } from '../../../lib/client/index.ts'
 import {
   firstProblem,
-  type Invariant,
+  type ControllerInvariant,
   isLive,
   on,
   onUpdate,
-  type Problem,
+  type ReadProblem,
   unless,
-  type View,
+  type ComponentView,
 } from './invariant.ts'
 import { hasKubelet, hasUsableClaims } from './nodes.ts'
-import { crowdingProblem, nodeOf } from './placement.ts'
+import { crowdingProblem, assignedNodeOf } from './placement.ts'
 
-function statusProblem(before: Pod, after: Pod): Problem {
+function statusProblem(before: Pod, after: Pod): ReadProblem {
   const restarts = ({ status }: Pod): number =>
     (status.containerStatuses ?? []).reduce((total, each) => total + each.restartCount, 0)
   const isRunning = after.status.containerStatuses?.some(({ state }) => state?.running)
@@ -51,10 +51,10 @@ function statusProblem(before: Pod, after: Pod): Problem {
 }
 
 /** Checks a rejection for node affinity. The kubelet rereads its Node first, so no cache excuses it. */
-function rejectionProblem(before: Pod, after: Pod, { objects }: View): Problem {
+function rejectionProblem(before: Pod, after: Pod, { objects }: ComponentView): ReadProblem {
   if (after.status.reason !== 'NodeAffinity' || before.status.reason === 'NodeAffinity') return undefined
   const binding = objects.history(pods, keyOf(after)).findLast((change) => !change.before?.spec.nodeName)
-  const states = objects.states(nodes, nodeOf(after), binding?.revision ?? 0)
+  const states = objects.states(nodes, assignedNodeOf(after), binding?.revision ?? 0)
   return unless(
     states.some((node) => !node || !matchesRequiredNodeAffinity(after, node)),
     'was rejected, although its node has had the right labels since the binding',
@@ -75,7 +75,7 @@ function isInadmissible({ spec }: Pod): boolean {
 }
 
 /** Judges what the spec demands of a status. */
-function specProblem(pod: Pod, wallMs: number): Problem {
+function specProblem(pod: Pod, wallMs: number): ReadProblem {
   const { spec, status } = pod
   const { started, state } = status.containerStatuses?.[0] ?? {}
   const delaySeconds = spec.containers[0]?.startupProbe?.initialDelaySeconds ?? -Infinity
@@ -85,7 +85,7 @@ function specProblem(pod: Pod, wallMs: number): Problem {
     unless(!isRejected || isInadmissible(pod), `was rejected for ${status.reason} without a cause`) ??
     unless(!isNeverReady(pod) || !isPodReady(pod), 'is ready against its probe or gate') ??
     unless(
-      !started || (parseTime(state?.running?.startedAt) ?? 0) + delaySeconds * 1000 <= wallMs,
+      !started || (parseApiTime(state?.running?.startedAt) ?? 0) + delaySeconds * 1000 <= wallMs,
       'has started before its startup probe',
     ) ??
     unless(
@@ -105,7 +105,7 @@ function isFinite(pod: Pod): boolean {
   )
 }
 
-export const kubeletInvariant: Invariant = {
+export const kubeletInvariant: ControllerInvariant = {
   rule: "A kubelet changes only the pods of its node, and a pod's status is true of its own containers and never goes backwards.",
   safety: [
     onUpdate(pods, rejectionProblem),
@@ -114,8 +114,8 @@ export const kubeletInvariant: Invariant = {
       if (!before) return undefined
       return (
         unless(
-          causes.some(({ origin }) => origin.process === nodeOf(before)),
-          `was changed by a kubelet other than that of ${nodeOf(before)}`,
+          causes.some(({ origin }) => origin.process === assignedNodeOf(before)),
+          `was changed by a kubelet other than that of ${assignedNodeOf(before)}`,
         ) ??
         unless(!isLive(before) || isLive(after), 'was deleted by its kubelet') ??
         (after && statusProblem(before, after))
@@ -124,9 +124,10 @@ export const kubeletInvariant: Invariant = {
   ],
   findWork: (objects) =>
     firstProblem(objects.list(pods), (pod) => {
-      if (objects.get(nodes, nodeOf(pod)) && !hasKubelet(objects, nodeOf(pod))) return undefined
+      if (objects.get(nodes, assignedNodeOf(pod)) && !hasKubelet(objects, assignedNodeOf(pod)))
+        return undefined
       if (!isLive(pod)) return 'is terminating'
-      if (isPodTerminal(pod) || !objects.get(nodes, nodeOf(pod)) || !hasUsableClaims(objects, pod))
+      if (isPodTerminal(pod) || !objects.get(nodes, assignedNodeOf(pod)) || !hasUsableClaims(objects, pod))
         return undefined
       const images = pod.status.containerStatuses?.map(({ image }) => image)
       const isCurrent = pod.spec.containers.every(({ image }) => images?.includes(image))
@@ -145,7 +146,7 @@ export const kubeletInvariant: Invariant = {
     firstProblem(objects.list(nodes), (node) => {
       const admitted = objects
         .list(pods)
-        .filter((pod) => nodeOf(pod) === keyOf(node) && pod.status.phase === 'Running')
+        .filter((pod) => assignedNodeOf(pod) === keyOf(node) && pod.status.phase === 'Running')
       const problem = crowdingProblem(node, admitted)
       return problem && `has admitted a pod that ${problem}`
     }),

@@ -15,33 +15,34 @@ import type { Kind } from '../../../lib/api/kind.ts'
 import { findCondition, isConditionTrue } from '../../../lib/api/meta/conditions.ts'
 import { controllerOf, parseApiVersion } from '../../../lib/api/meta/owner.ts'
 import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
-import { parseTime } from '../../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../../lib/api/meta/time.ts'
 import type { Pod, PodDisruptionBudget } from '../../../lib/api/persisted.ts'
 import { podDisruptionBudgets } from '../../../lib/api/policy/pod-disruption-budget.ts'
 import type { OwnerReference } from '../../../lib/api/types.ts'
 import { type ApiObject, objectKey } from '../../../lib/client/index.ts'
-import type { ObjectChange, ObjectLog, Stored } from '../../../lib/client/model/object-log.ts'
+import type { ObjectChange, ObjectLog, LoggedObject } from '../../../lib/client/model/object-log.ts'
 import { widgets } from '../../../lib/client/model/widgets.ts'
 import { isCommon } from '../../../controllers/garbage-collector/live-reads.ts'
 import { orphanedOwnersKey } from '../../../controllers/garbage-collector/orphaned-owners.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
-import { usageOf, usageProblem } from './api-rules.ts'
+import { trueUsageOf, usageProblem } from './api-rules.ts'
 import {
   beginsDeletion,
   countUids,
   firstProblem,
-  type Invariant,
+  type ControllerInvariant,
   isLive,
   on,
   onUpdate,
-  type Problem,
+  type ReadProblem,
   removesFinalizer,
   unless,
-  View,
+  ComponentView,
 } from './invariant.ts'
 
 const kindsIn = ({ changes }: ObjectLog): Kind[] => [...new Set(changes.map(({ kind }) => kind))]
-const everything = (objects: ObjectLog): Stored[] => kindsIn(objects).flatMap((kind) => objects.list(kind))
+const everything = (objects: ObjectLog): LoggedObject[] =>
+  kindsIn(objects).flatMap((kind) => objects.list(kind))
 
 /** The owner's states since `from`, with undefined for the time when it does not exist. */
 function ownerStates(
@@ -49,7 +50,7 @@ function ownerStates(
   { metadata }: ApiObject,
   reference: OwnerReference,
   from: number,
-): (Stored | undefined)[] {
+): (LoggedObject | undefined)[] {
   const { group, version } = parseApiVersion(reference.apiVersion)
   const kind = group === widgets.group ? widgets : findKindByGvk(group, version, reference.kind)
   if (!kind) return []
@@ -67,7 +68,11 @@ function ownerStates(
  * Checks the propagation policy of a deletion. A foreground deletion of an owner cascades. Otherwise the
  * object's own finalizer selects the policy.
  */
-function policyProblem(before: Stored, after: Stored | undefined, view: View): Problem {
+function policyProblem(
+  before: LoggedObject,
+  after: LoggedObject | undefined,
+  view: ComponentView,
+): ReadProblem {
   const { uid, namespace, ownerReferences = [], finalizers = [] } = before.metadata
   const hasOwnerSince = (revision: number): boolean =>
     ownerReferences.some((each) => ownerStates(view.objects, before, each, revision).some(Boolean))
@@ -89,7 +94,7 @@ function policyProblem(before: Stored, after: Stored | undefined, view: View): P
  * The collector records an owner that orphans its dependents. An object that referred to that owner at the
  * time must not be deleted for that reference.
  */
-function orphanProblem({ kind, key, before }: ObjectChange, { objects }: View): Problem {
+function orphanProblem({ kind, key, before }: ObjectChange, { objects }: ComponentView): ReadProblem {
   if (isCommon(kind)) return undefined
   const records = objects.history(configMaps, orphanedOwnersKey)
   const owner = before?.metadata.ownerReferences?.find(({ uid }) => {
@@ -100,7 +105,7 @@ function orphanProblem({ kind, key, before }: ObjectChange, { objects }: View): 
   return owner && `was deleted although ${owner.kind} ${owner.name} had orphaned it`
 }
 
-function collectionProblem(change: ObjectChange, view: View): Problem {
+function collectionProblem(change: ObjectChange, view: ComponentView): ReadProblem {
   const { before, after } = change
   if (!before || change.key === orphanedOwnersKey) return undefined
   const { uid, namespace, ownerReferences = [] } = before.metadata
@@ -131,7 +136,7 @@ function collectionProblem(change: ObjectChange, view: View): Problem {
   // predates the owner's deletion.
   const deletedAt = view.objects.history(change.kind, change.key).findLast(beginsDeletion)?.revision ?? 0
   const known = isOrphaning
-    ? new View(view.objects, view.wallMs, () => Math.max(view.horizon, deletedAt))
+    ? new ComponentView(view.objects, view.wallMs, () => Math.max(view.horizon, deletedAt))
     : view
   // The custom dependents of a recorded owner are released later, and `orphanProblem` protects them.
   const isRecorded = isOrphaning && view.objects.get(configMaps, orphanedOwnersKey)?.data?.[uid] !== undefined
@@ -140,7 +145,7 @@ function collectionProblem(change: ObjectChange, view: View): Problem {
   return left && `was released before its dependent ${left.metadata.name}`
 }
 
-export const garbageCollectorInvariant: Invariant = {
+export const garbageCollectorInvariant: ControllerInvariant = {
   rule: 'An object is deleted when all its owners are gone and not before, in the way that the propagation policy asks for.',
   safety: [{ kind: undefined, check: collectionProblem }],
   findWork: (objects) =>
@@ -160,13 +165,13 @@ export const garbageCollectorInvariant: Invariant = {
 }
 
 /** A pod that predates the deletion of its namespace, and that every recent list has shown. */
-function remainingPod(namespace: string, view: View): Pod | undefined {
+function remainingPod(namespace: string, view: ComponentView): Pod | undefined {
   const deletedAt = view.objects.history(namespaces, namespace).findLast(beginsDeletion)?.revision
   const uids = view.objects.list(pods, namespace, deletedAt).map(({ metadata }) => metadata.uid)
   return view.lasting(pods, namespace, ({ metadata }) => uids.includes(metadata.uid))[0]
 }
 
-export const namespaceInvariant: Invariant = {
+export const namespaceInvariant: ControllerInvariant = {
   rule: "A namespace's objects are deleted only while it terminates, and it is finalized only when it is empty.",
   safety: [
     {
@@ -208,7 +213,7 @@ export const namespaceInvariant: Invariant = {
     firstProblem(objects.list(namespaces), (namespace) => unless(isLive(namespace), 'is terminating')),
 }
 
-export const serviceAccountInvariant: Invariant = {
+export const serviceAccountInvariant: ControllerInvariant = {
   rule: 'Each active namespace has a ServiceAccount named default.',
   safety: [
     on(serviceAccounts, ({ before, after }) =>
@@ -225,7 +230,7 @@ const rootCaName = 'kube-root-ca.crt'
 const isRootCa = (data: Readonly<Record<string, string>> | undefined): boolean =>
   Boolean(data?.['ca.crt']) && data?.['ca.crt'] !== 'wrong'
 
-export const rootCaInvariant: Invariant = {
+export const rootCaInvariant: ControllerInvariant = {
   rule: 'Each active namespace has a ConfigMap with the root certificate.',
   safety: [
     on(configMaps, ({ after }) =>
@@ -241,14 +246,14 @@ export const rootCaInvariant: Invariant = {
     ),
 }
 
-export const quotaInvariant: Invariant = {
+export const quotaInvariant: ControllerInvariant = {
   rule: "A ResourceQuota's status counts the objects that exist.",
   safety: [onUpdate(resourceQuotas, (_before, after, { objects }) => usageProblem(after, objects))],
   findWork: (objects) =>
     firstProblem(objects.list(resourceQuotas), (quota) => {
       // Secrets can predate their quota, so their count is checked only here, after the faults.
       const usage: Readonly<Record<string, number>> = {
-        ...usageOf(quota, objects),
+        ...trueUsageOf(quota, objects),
         secrets: objects.list(secrets, quota.metadata.namespace).length,
       }
       return unless(
@@ -289,14 +294,14 @@ function desiredHealthyOf({ metadata, spec }: PodDisruptionBudget, objects: Obje
     : Math.ceil((scale * Number.parseInt(minAvailable, 10)) / 100)
 }
 
-export const disruptionInvariant: Invariant = {
+export const disruptionInvariant: ControllerInvariant = {
   rule: 'A PodDisruptionBudget allows no more disruptions than its healthy pods permit, and remembers each eviction.',
   safety: [
     onUpdate(podDisruptionBudgets, (before, after, view) => {
       const { currentHealthy, desiredHealthy, disruptionsAllowed, disruptedPods = {} } = after.status
       const { namespace } = after.metadata
       const isPending = (name: string): boolean =>
-        (parseTime(before.status.disruptedPods?.[name]) ?? 0) > view.wallMs - 110_000
+        (parseApiTime(before.status.disruptedPods?.[name]) ?? 0) > view.wallMs - 110_000
       // A pod whose eviction is pending is never healthy, however stale the cache: the controller finds it in
       // `disruptedPods`, or sees it terminate.
       const healthy = view

@@ -4,7 +4,7 @@ import { persistentVolumes } from '../../../lib/api/core/persistent-volume.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
 import type { Kind, KubeObject } from '../../../lib/api/kind.ts'
 import { trusted } from '../../../lib/api/meta/json.ts'
-import type { Write } from '../../../lib/client/model/api-backend.ts'
+import type { ApiWrite } from '../../../lib/client/model/api-backend.ts'
 import { type ObjectChange, ObjectLog } from '../../../lib/client/model/object-log.ts'
 import { isIrreversible } from './irreversible.ts'
 import { monitorInvariants } from './monitor.ts'
@@ -28,13 +28,13 @@ function monitored(decidedAt: number | undefined) {
     key: string,
     revision: number,
     object?: object,
-    ...causes: Write[]
+    ...causes: ApiWrite[]
   ): unknown =>
     objects.record({ kind: trusted<Kind>(kind), key, revision, causes }, trusted<KubeObject>(object))
   return { record, violations, checkRequest }
 }
 
-const writeOf = (author: string, fields: object = {}): Write =>
+const writeOf = (author: string, fields: object = {}): ApiWrite =>
   trusted({ kind: pods, origin: { author }, options: {}, outcome: 'succeeded', ...fields })
 
 /** A ReplicaSet exists from revision 2 to 4, and gets a pod at revision 5. */

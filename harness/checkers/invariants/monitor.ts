@@ -1,15 +1,15 @@
 /** Checks each change in the log against the API's rules and the invariants of the component that made it. */
 import { fieldOf, isArray, valueAt } from '../../../lib/api/meta/json.ts'
-import { describeWrite, type Write } from '../../../lib/client/model/api-backend.ts'
+import { describeWrite, type ApiWrite } from '../../../lib/client/model/api-backend.ts'
 import type { ObjectChange, ObjectLog } from '../../../lib/client/model/object-log.ts'
 import { accountOf } from '../../../controllers/accounts.ts'
 import { apiRules } from './api-rules.ts'
 import { invariants } from './catalog.ts'
-import { type Problem, type Rule, unless, View, termOf } from './invariant.ts'
-import { type Decision, isIrreversible, isIrreversibleCall } from './irreversible.ts'
+import { type ReadProblem, type SafetyRule, unless, ComponentView, changeTermOf } from './invariant.ts'
+import { type DecisionStart, isIrreversible, isIrreversibleCall } from './irreversible.ts'
 import type { Violate } from '../verdict.ts'
 
-export interface MonitorOptions {
+export interface InvariantMonitorOptions {
   readonly objects: ObjectLog
   /** Keys of `invariants`. */
   readonly components: readonly string[]
@@ -17,7 +17,7 @@ export interface MonitorOptions {
   /** The time on the log's clock before which every change has reached every cache. */
   readonly horizonMs: () => number
   /** The decision that a write belongs to. */
-  readonly decisionOf?: (write: Write) => Decision | undefined
+  readonly decisionOf?: (write: ApiWrite) => DecisionStart | undefined
   readonly violate: Violate
 }
 
@@ -28,7 +28,7 @@ export const managerAuthor = 'controller-manager'
 const unconditionalAuthors = new Set(['user', 'namespace-controller', 'ttl-controller'])
 
 /** What holds for the writes of all components. */
-const componentRule: Rule = {
+const componentRule: SafetyRule = {
   kind: undefined,
   check: ({ before, after, causes }) => {
     const [write] = causes
@@ -48,11 +48,11 @@ const componentRule: Rule = {
   },
 }
 
-export function hasPrecondition(write: Write): boolean {
+export function hasPrecondition(write: ApiWrite): boolean {
   return Boolean(preconditionOf(write, 'uid') ?? preconditionOf(write, 'resourceVersion'))
 }
 
-export function preconditionOf({ body, options }: Write, field: 'uid' | 'resourceVersion'): unknown {
+export function preconditionOf({ body, options }: ApiWrite, field: 'uid' | 'resourceVersion'): unknown {
   // A JSON patch states its precondition as a test.
   const test = isArray(body) ? body.find((each) => fieldOf(each, 'path') === `/metadata/${field}`) : undefined
   return (
@@ -61,7 +61,7 @@ export function preconditionOf({ body, options }: Write, field: 'uid' | 'resourc
 }
 
 /** Checks every later change in the log. Returns a function to call with each write before it is sent. */
-export function monitorInvariants(options: MonitorOptions): (write: Write) => void {
+export function monitorInvariants(options: InvariantMonitorOptions): (write: ApiWrite) => void {
   const { objects, components, violate } = options
   const general = Object.entries({ ...apiRules, preconditions: [componentRule] })
   const byAuthor = new Map<string | undefined, readonly string[]>()
@@ -69,9 +69,11 @@ export function monitorInvariants(options: MonitorOptions): (write: Write) => vo
     const author = accountOf(name) ?? managerAuthor
     byAuthor.set(author, [...(byAuthor.get(author) ?? []), name])
   }
-  const viewSince = (revision: number): View =>
-    new View(objects, options.wallMs(), () => Math.max(revision, objects.revisionAt(options.horizonMs())))
-  const decidedView = (writes: readonly Write[], subject: string): View => {
+  const viewSince = (revision: number): ComponentView =>
+    new ComponentView(objects, options.wallMs(), () =>
+      Math.max(revision, objects.revisionAt(options.horizonMs())),
+    )
+  const decidedView = (writes: readonly ApiWrite[], subject: string): ComponentView => {
     const revisions = writes.map((write) => options.decisionOf?.(write)?.revision ?? 0)
     if (revisions.every((revision) => revision === 0))
       violate('decisions', `${subject}: ${writes[0]?.origin.author} did this outside any reconcile`)
@@ -79,7 +81,7 @@ export function monitorInvariants(options: MonitorOptions): (write: Write) => vo
   }
   objects.onChange((change) => {
     const subject = `at revision ${change.revision}, ${change.kind.kind} ${change.key}`
-    const judge = (checker: string, rules: readonly Rule[], view: View): void => {
+    const judge = (checker: string, rules: readonly SafetyRule[], view: ComponentView): void => {
       for (const { kind, check } of rules) {
         const problem = kind && kind.storagePath !== change.kind.storagePath ? undefined : check(change, view)
         if (problem) violate(checker, `${subject} ${problem}`, { revision: change.revision })
@@ -94,7 +96,7 @@ export function monitorInvariants(options: MonitorOptions): (write: Write) => vo
     // A leader's caches catch up when its term begins, so nothing older excuses any of its writes.
     const view = mustBeCurrent
       ? decidedView(change.causes, `${subject} changed for good`)
-      : viewSince(termOf(change)?.startRevision ?? 0)
+      : viewSince(changeTermOf(change)?.startRevision ?? 0)
     for (const name of names) judge(name, invariants[name]?.safety ?? [], view)
   })
   return (write) => {
@@ -119,7 +121,7 @@ function authorOf({ causes }: ObjectChange): string | undefined {
 }
 
 /** Describes something that one of the components has yet to do. */
-export function findWork(objects: ObjectLog, components: readonly string[], wallMs: number): Problem {
+export function findWork(objects: ObjectLog, components: readonly string[], wallMs: number): ReadProblem {
   for (const name of components) {
     const problem = invariants[name]?.findWork?.(objects, wallMs)
     if (problem !== undefined) return `${name}: ${problem}`

@@ -10,7 +10,7 @@ import { persistentVolumes } from '../../../lib/api/core/persistent-volume.ts'
 import { isPodActive, isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
 import { findUntoleratedTaint, isTaintTolerated, toleratesTaint } from '../../../lib/api/core/taints.ts'
-import { claimNameOf, claimNamesOf } from '../../../lib/api/core/volume-claims.ts'
+import { volumeClaimNameOf, volumeClaimNamesOf } from '../../../lib/api/core/volume-claims.ts'
 import { findCondition, isConditionTrue } from '../../../lib/api/meta/conditions.ts'
 import { deepEqual } from '../../../lib/api/meta/json.ts'
 import { controllerOf } from '../../../lib/api/meta/owner.ts'
@@ -21,22 +21,28 @@ import type { Taint } from '../../../lib/api/types.ts'
 import { keyOf } from '../../../lib/client/index.ts'
 import type { ObjectChange, ObjectLog } from '../../../lib/client/model/object-log.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
-import { outOfServiceTaint, protectedApp, silentZone, zoneLabel } from './workload-names.ts'
+import { outOfServiceTaint, protectedApp, silentZone, workloadZoneLabel } from './workload-names.ts'
 import { allocationRules, waitsForDevices } from './devices.ts'
 import {
   beginsDeletion,
   firstProblem,
-  type Invariant,
+  type ControllerInvariant,
   isLive,
   on,
   onDelete,
   onUpdate,
-  type Problem,
-  termOf,
+  type ReadProblem,
+  changeTermOf,
   unless,
-  type View,
+  type ComponentView,
 } from './invariant.ts'
-import { crowdingProblem, meetsAffinity, nodeOf, placementProblem, type Surroundings } from './placement.ts'
+import {
+  crowdingProblem,
+  meetsAffinity,
+  assignedNodeOf,
+  placementProblem,
+  type Surroundings,
+} from './placement.ts'
 
 const isReady = ({ status }: Node): boolean => isConditionTrue(status.conditions, 'Ready')
 export const hasKubelet = (objects: ObjectLog, name: string): boolean =>
@@ -58,7 +64,7 @@ function accepts(node: Node | undefined, pod: Pod): boolean {
 
 /** Whether the node affinity of the pod's volumes allows the node. `at` is a revision. */
 function reachesVolumes(objects: ObjectLog, pod: Pod, node: Node, at?: number): boolean {
-  return claimNamesOf(pod).every((name) => {
+  return volumeClaimNamesOf(pod).every((name) => {
     const claim = objects.get(persistentVolumeClaims, `${pod.metadata.namespace}/${name}`, at)
     const volume = objects.get(persistentVolumes, claim?.spec.volumeName ?? '', at)
     const nodeAffinity = {
@@ -71,7 +77,7 @@ function reachesVolumes(objects: ObjectLog, pod: Pod, node: Node, at?: number): 
 /** See "a pod waits for a disowned ephemeral claim" in `transcripts/exemptions.txt`. */
 export function hasUsableClaims(objects: ObjectLog, pod: Pod): boolean {
   return (pod.spec.volumes ?? []).every((volume) => {
-    const name = claimNameOf(pod, volume)
+    const name = volumeClaimNameOf(pod, volume)
     if (name === undefined) return true
     const claim = objects.get(persistentVolumeClaims, `${pod.metadata.namespace}/${name}`)
     if (!claim || (volume.ephemeral && controllerOf(claim)?.uid !== pod.metadata.uid)) return false
@@ -91,14 +97,16 @@ function hasUnusableDeviceClaim(objects: ObjectLog, { metadata, status }: Pod): 
   })
 }
 
-function bindingProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Problem {
+function bindingProblem(pod: Pod, view: ComponentView, change: ObjectChange<Pod>): ReadProblem {
   if (hasOtherScheduler(pod)) return 'belongs to another scheduler'
   // For a pod with claims, any past state of the node counts. Its binding waits until the claims are bound or
   // attached, long after the node was chosen.
-  const chosenAt = claimNamesOf(pod).length > 0 || waitsForDevices(pod, view) ? 0 : view.horizon
-  const node = view.objects.states(nodes, nodeOf(pod), chosenAt).findLast((each) => accepts(each, pod))
-  if (!node) return `was bound to ${nodeOf(pod)}, which does not accept it`
-  const unbound = claimNamesOf(pod).find(
+  const chosenAt = volumeClaimNamesOf(pod).length > 0 || waitsForDevices(pod, view) ? 0 : view.horizon
+  const node = view.objects
+    .states(nodes, assignedNodeOf(pod), chosenAt)
+    .findLast((each) => accepts(each, pod))
+  if (!node) return `was bound to ${assignedNodeOf(pod)}, which does not accept it`
+  const unbound = volumeClaimNamesOf(pod).find(
     (name) =>
       !view
         .states(persistentVolumeClaims, pod.metadata.namespace, name)
@@ -107,12 +115,12 @@ function bindingProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Proble
   if (unbound) return `was bound before its claim ${unbound}`
   const isKnown = (other: Pod): boolean => {
     const binding = view.objects.history(pods, keyOf(other)).findLast(({ before }) => !before?.spec.nodeName)
-    return binding !== undefined && view.isKnown(binding, termOf(change))
+    return binding !== undefined && view.isKnown(binding, changeTermOf(change))
   }
   if (![view.horizon, undefined].some((at) => reachesVolumes(view.objects, pod, node, at)))
-    return `was bound to ${nodeOf(pod)}, which cannot reach its volume`
+    return `was bound to ${assignedNodeOf(pod)}, which cannot reach its volume`
   if (!isKnown(pod)) return undefined
-  const bound = view.objects.list(pods).filter((each) => nodeOf(each) !== '' && isKnown(each))
+  const bound = view.objects.list(pods).filter((each) => assignedNodeOf(each) !== '' && isKnown(each))
   const isOther = (each: Pod): boolean => each.metadata.uid !== pod.metadata.uid && !isPodTerminal(each)
   // Whether the scheduler's cache may have had the pod on any node. That is not so for a pod that was bound
   // at its first attempt.
@@ -122,7 +130,9 @@ function bindingProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Proble
     certain: { nodes: view.lasting(nodes, undefined, isLive), pods: bound.filter(isOther) },
     possible: {
       nodes: view.all(nodes),
-      pods: view.all(pods).filter((each) => isOther(each) && (nodeOf(each) !== '' || mayBeAssumed(each))),
+      pods: view
+        .all(pods)
+        .filter((each) => isOther(each) && (assignedNodeOf(each) !== '' || mayBeAssumed(each))),
     },
   })
 }
@@ -133,8 +143,10 @@ function fits(objects: ObjectLog, pod: Pod, node: Node): boolean {
     const seen = { nodes: objects.list(nodes), pods: others }
     return { certain: seen, possible: seen }
   }
-  const bound = objects.list(pods).filter((each) => nodeOf(each) !== '' && isPodActive(each))
-  const staying = bound.filter((each) => nodeOf(each) !== node.metadata.name || !canPreempt(pod, each))
+  const bound = objects.list(pods).filter((each) => assignedNodeOf(each) !== '' && isPodActive(each))
+  const staying = bound.filter(
+    (each) => assignedNodeOf(each) !== node.metadata.name || !canPreempt(pod, each),
+  )
   return (
     accepts(node, pod) &&
     reachesVolumes(objects, pod, node) &&
@@ -144,31 +156,34 @@ function fits(objects: ObjectLog, pod: Pod, node: Node): boolean {
 }
 
 /** A pod that a budget protects is preempted only if removing the unprotected ones cannot be enough. */
-function budgetProblem(victim: Pod, view: View): Problem {
+function budgetProblem(victim: Pod, view: ComponentView): ReadProblem {
   const isProtected = ({ metadata }: Pod): boolean => metadata.labels?.['app'] === protectedApp
   const budgets = view.lasting(podDisruptionBudgets, victim.metadata.namespace, isLive)
   if (!isProtected(victim) || budgets.length === 0) return undefined
   // Pending pods count too, because one may be assumed on the node, or nominated for it.
   const staying = view
     .all(pods)
-    .filter((pod) => ['', nodeOf(victim)].includes(nodeOf(pod)) && (isProtected(pod) || pod.spec.priority))
+    .filter(
+      (pod) =>
+        ['', assignedNodeOf(victim)].includes(assignedNodeOf(pod)) && (isProtected(pod) || pod.spec.priority),
+    )
   const distinct = new Map(staying.map((pod) => [pod.metadata.uid, pod]))
   return unless(
-    crowdingProblem(view.objects.get(nodes, nodeOf(victim)), [...distinct.values()]),
+    crowdingProblem(view.objects.get(nodes, assignedNodeOf(victim)), [...distinct.values()]),
     'was preempted against its budget, although other victims would have been enough',
   )
 }
 
-export const schedulerInvariant: Invariant = {
+export const schedulerInvariant: ControllerInvariant = {
   rule: 'A pod is bound to a node that has room for it and meets its constraints, and is preempted only for a pod of higher priority.',
   safety: [
     ...allocationRules,
     onUpdate(pods, (before, after, view, change) =>
-      nodeOf(before) === nodeOf(after) ? undefined : bindingProblem(after, view, change),
+      assignedNodeOf(before) === assignedNodeOf(after) ? undefined : bindingProblem(after, view, change),
     ),
     onUpdate(pods, (before, { status }) =>
       unless(
-        nodeOf(before) === '' ||
+        assignedNodeOf(before) === '' ||
           !status.nominatedNodeName ||
           status.nominatedNodeName === before.status.nominatedNodeName,
         'was nominated after it was bound',
@@ -177,7 +192,7 @@ export const schedulerInvariant: Invariant = {
     onDelete(pods, budgetProblem),
     onDelete(pods, (victim, view) =>
       unless(
-        view.all(pods).some((pod) => nodeOf(pod) === '' && canPreempt(pod, victim)),
+        view.all(pods).some((pod) => assignedNodeOf(pod) === '' && canPreempt(pod, victim)),
         'was preempted for no pod of higher priority',
       ),
     ),
@@ -185,7 +200,11 @@ export const schedulerInvariant: Invariant = {
   findWork: (objects) => {
     const active = objects.list(pods).filter(isPodActive)
     return firstProblem(active, (pod) => {
-      if (nodeOf(pod) !== '' || pod.spec.schedulingGates?.length || hasUnusableDeviceClaim(objects, pod))
+      if (
+        assignedNodeOf(pod) !== '' ||
+        pod.spec.schedulingGates?.length ||
+        hasUnusableDeviceClaim(objects, pod)
+      )
         return undefined
       if (hasOtherScheduler(pod)) return undefined
       const condition = findCondition(pod.status.conditions, 'PodScheduled')
@@ -235,13 +254,17 @@ function beginsEviction({ before, after }: ObjectChange<Node>): boolean {
   )
 }
 
-function evictionProblem(change: ObjectChange<Node>, { objects }: View): Problem {
+function evictionProblem(change: ObjectChange<Node>, { objects }: ComponentView): ReadProblem {
   const isSilent = ({ after }: ObjectChange<Node>): boolean =>
-    after?.metadata.labels?.[zoneLabel] === silentZone
+    after?.metadata.labels?.[workloadZoneLabel] === silentZone
   const previous = objects
     .changesOf(nodes)
     .findLast(
-      (each) => each !== change && beginsEviction(each) && isSilent(each) && termOf(each) === termOf(change),
+      (each) =>
+        each !== change &&
+        beginsEviction(each) &&
+        isSilent(each) &&
+        changeTermOf(each) === changeTermOf(change),
     )
   const isTooSoon = isSilent(change) && previous && change.atMs - previous.atMs < evictionGapMsMin
   return (
@@ -253,8 +276,10 @@ function evictionProblem(change: ObjectChange<Node>, { objects }: View): Problem
 }
 
 /** What is left to do for a node that never sends a heartbeat. */
-function silenceProblem(node: Node, objects: ObjectLog): Problem {
-  const ready = objects.list(pods).find((pod) => nodeOf(pod) === node.metadata.name && isPodReady(pod))
+function silenceProblem(node: Node, objects: ObjectLog): ReadProblem {
+  const ready = objects
+    .list(pods)
+    .find((pod) => assignedNodeOf(pod) === node.metadata.name && isPodReady(pod))
   return (
     unless(
       findCondition(node.status.conditions, 'Ready')?.status === 'Unknown',
@@ -268,14 +293,14 @@ function silenceProblem(node: Node, objects: ObjectLog): Problem {
   )
 }
 
-export const nodeLifecycleInvariant: Invariant = {
+export const nodeLifecycleInvariant: ControllerInvariant = {
   rule: 'A node is marked and tainted as unreachable only after its grace period, and evictions keep to their rate.',
   safety: [
     on(nodes, (change, view) => (beginsEviction(change) ? evictionProblem(change, view) : undefined)),
     onUpdate(pods, (before, after, view) =>
       unless(
         isPodReady(before) === isPodReady(after) ||
-          !view.states(nodes, undefined, nodeOf(after)).every((node) => node && isReady(node)),
+          !view.states(nodes, undefined, assignedNodeOf(after)).every((node) => node && isReady(node)),
         'changed its readiness, although its node is ready',
       ),
     ),
@@ -327,7 +352,7 @@ function toleratedMs(node: Node | undefined, { spec }: Pod): number {
   return Math.min(...limits) * 1000
 }
 
-export const taintEvictionInvariant: Invariant = {
+export const taintEvictionInvariant: ControllerInvariant = {
   rule: 'A pod is evicted from a node with a NoExecute taint when it no longer tolerates that taint, and not before.',
   safety: [
     onDelete(pods, (pod, view, { key, atMs }) => {
@@ -337,10 +362,10 @@ export const taintEvictionInvariant: Invariant = {
       if (!history.some(({ after }) => isConditionTrue(after?.status.conditions, 'DisruptionTarget')))
         return 'was evicted without the condition DisruptionTarget'
       const limitMs = Math.min(
-        ...view.states(nodes, undefined, nodeOf(pod)).map((node) => toleratedMs(node, pod)),
+        ...view.states(nodes, undefined, assignedNodeOf(pod)).map((node) => toleratedMs(node, pod)),
       )
       const tainted = view.objects
-        .history(nodes, nodeOf(pod))
+        .history(nodes, assignedNodeOf(pod))
         .find(({ after }) => toleratedMs(after, pod) < Infinity)
       // Allow one second, because timestamps are rounded down to seconds.
       return unless(
@@ -351,7 +376,7 @@ export const taintEvictionInvariant: Invariant = {
   ],
   findWork: (objects) =>
     firstProblem(objects.list(pods).filter(isLive), (pod) =>
-      unless(toleratedMs(objects.get(nodes, nodeOf(pod)), pod) === Infinity, 'is on a tainted node'),
+      unless(toleratedMs(objects.get(nodes, assignedNodeOf(pod)), pod) === Infinity, 'is on a tainted node'),
     ),
 }
 
@@ -362,24 +387,27 @@ const isShutDown = (node: Node | undefined): boolean =>
   !isReady(node) &&
   Boolean(node.spec.taints?.some(({ key }) => key === outOfServiceTaint))
 
-function abandonmentProblem(pod: Pod, view: View, atMs: number): Problem {
-  if (nodeOf(pod) === '') return unless(!isLive(pod), 'was collected, although it can still be scheduled')
-  const states = view.states(nodes, undefined, nodeOf(pod))
+function abandonmentProblem(pod: Pod, view: ComponentView, atMs: number): ReadProblem {
+  if (assignedNodeOf(pod) === '')
+    return unless(!isLive(pod), 'was collected, although it can still be scheduled')
+  const states = view.states(nodes, undefined, assignedNodeOf(pod))
   if (!isLive(pod) && states.some(isShutDown)) return undefined
   // The collector acts only after a node has been missing for `quarantineMs`. That quarantine cannot begin
   // before a pod names the node.
-  const first = view.objects.changesOf(pods).find(({ after }) => after && nodeOf(after) === nodeOf(pod))
+  const first = view.objects
+    .changesOf(pods)
+    .find(({ after }) => after && assignedNodeOf(after) === assignedNodeOf(pod))
   const quarantineEndMs = (first?.atMs ?? atMs) + quarantineMs
   // A live read must follow the quarantine, so no stale cache excuses a Node that has existed since then.
   const readFrom = Math.max(view.horizon, view.objects.revisionAt(quarantineEndMs))
-  const wasAbsent = view.objects.states(nodes, nodeOf(pod), readFrom).includes(undefined)
+  const wasAbsent = view.objects.states(nodes, assignedNodeOf(pod), readFrom).includes(undefined)
   return (
     unless(wasAbsent, 'was collected, although its node exists') ??
     unless(atMs >= quarantineEndMs, 'was collected during the quarantine of its node')
   )
 }
 
-export const podCollectorInvariant: Invariant = {
+export const podCollectorInvariant: ControllerInvariant = {
   rule: 'A pod is collected only if it can no longer run, and is marked as Failed first.',
   safety: [
     on(pods, ({ before, atMs }, view) => before && abandonmentProblem(before, view, atMs)),
@@ -394,25 +422,25 @@ export const podCollectorInvariant: Invariant = {
   ],
   findWork: (objects) =>
     firstProblem(objects.list(pods), (pod) => {
-      const node = objects.get(nodes, nodeOf(pod))
+      const node = objects.get(nodes, assignedNodeOf(pod))
       return (
-        unless(nodeOf(pod) === '' || node, 'is on a missing node') ??
+        unless(assignedNodeOf(pod) === '' || node, 'is on a missing node') ??
         unless(isLive(pod) || !isShutDown(node), 'is terminating on a node that is out of service')
       )
     }),
 }
 
-export const nodeIpamInvariant: Invariant = {
+export const nodeIpamInvariant: ControllerInvariant = {
   rule: 'Each node has a pod CIDR that no other node has.',
   safety: [
     onUpdate(nodes, (before, after, view, change) => {
       const range = after.spec.podCIDR
-      if (before.spec.podCIDR === range || !view.isKnown(change, termOf(change))) return undefined
+      if (before.spec.podCIDR === range || !view.isKnown(change, changeTermOf(change))) return undefined
       const holders = view.objects.list(nodes).filter((node) => {
         const allocation = view.objects
           .history(nodes, keyOf(node))
           .findLast((each) => !each.before?.spec.podCIDR)
-        return node.spec.podCIDR === range && allocation && view.isKnown(allocation, termOf(change))
+        return node.spec.podCIDR === range && allocation && view.isKnown(allocation, changeTermOf(change))
       })
       return unless(holders.length <= 1, `shares the pod CIDR ${range}`)
     }),
@@ -422,7 +450,7 @@ export const nodeIpamInvariant: Invariant = {
 const ttlOf = ({ metadata }: Node): string | undefined =>
   metadata.annotations?.['node.alpha.kubernetes.io/ttl']
 
-export const nodeTtlInvariant: Invariant = {
+export const nodeTtlInvariant: ControllerInvariant = {
   rule: "Each node has the TTL annotation that suits the cluster's size.",
   safety: [
     onUpdate(nodes, (before, after) =>

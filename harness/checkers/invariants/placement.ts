@@ -5,7 +5,7 @@ import { parseQuantity, toMilli } from '../../../lib/api/meta/quantity.ts'
 import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
 import type { Node, Pod } from '../../../lib/api/persisted.ts'
 import type { Container, PodAffinityTerm, TopologySpreadConstraint } from '../../../lib/api/types.ts'
-import { countUids, isLive, type Problem, unless } from './invariant.ts'
+import { countUids, isLive, type ReadProblem, unless } from './invariant.ts'
 
 /**
  * Bounds on the scheduler's view: `certain` is what it must have seen, and `possible` what it may have seen.
@@ -17,7 +17,7 @@ export interface Surroundings {
   readonly possible: Surroundings['certain']
 }
 
-export const nodeOf = ({ spec }: Pod): string => spec.nodeName ?? ''
+export const assignedNodeOf = ({ spec }: Pod): string => spec.nodeName ?? ''
 
 /** The pod's effective request. No workload has both sidecars and ordinary init containers with requests. */
 function requestOf({ spec }: Pod, resource: string): number {
@@ -41,7 +41,7 @@ export function crowdingProblem(
   node: Node | undefined,
   together: readonly Pod[],
   judged = together,
-): Problem {
+): ReadProblem {
   const exceeded = ['cpu', 'memory', 'ephemeral-storage'].find(
     (resource) =>
       judged.some((pod) => requestOf(pod, resource) > 0) &&
@@ -62,7 +62,7 @@ function hostPortsOf({ spec }: Pod): readonly string[] {
 }
 
 /** Checks that the pod may run on the node. `around` must not include the pod itself. */
-export function placementProblem(pod: Pod, node: Node, around: Surroundings): Problem {
+export function placementProblem(pod: Pod, node: Node, around: Surroundings): ReadProblem {
   const { nodes, pods } = around.certain
   const repels = (owner: Pod, other: Pod, placed: Pod): boolean =>
     termsOf(owner, 'podAntiAffinity').some(
@@ -71,7 +71,11 @@ export function placementProblem(pod: Pod, node: Node, around: Surroundings): Pr
   const rival = pods.find((other) => repels(pod, other, other) || repels(other, pod, other))
   const constraints = pod.spec.topologySpreadConstraints ?? []
   return (
-    crowdingProblem(node, [pod, ...pods.filter((each) => nodeOf(each) === node.metadata.name)], [pod]) ??
+    crowdingProblem(
+      node,
+      [pod, ...pods.filter((each) => assignedNodeOf(each) === node.metadata.name)],
+      [pod],
+    ) ??
     unless(!rival, `violates an anti-affinity with ${rival?.metadata.name}`) ??
     unless(meetsAffinity(pod, node, around), 'violates its affinity') ??
     unless(
@@ -87,8 +91,10 @@ export function placementProblem(pod: Pod, node: Node, around: Surroundings): Pr
 /** Whether the pod's required affinity holds. The first pod of a self-selecting group can go anywhere. */
 export function meetsAffinity(pod: Pod, node: Node, { certain, possible }: Surroundings): boolean {
   return termsOf(pod, 'podAffinity').every((term) => {
-    const isPlaced = (other: Pod) => certain.nodes.some(({ metadata }) => metadata.name === nodeOf(other))
-    const isNear = (other: Pod) => nodeOf(other) === '' || sharesDomain(term, node, other, possible.nodes)
+    const isPlaced = (other: Pod) =>
+      certain.nodes.some(({ metadata }) => metadata.name === assignedNodeOf(other))
+    const isNear = (other: Pod) =>
+      assignedNodeOf(other) === '' || sharesDomain(term, node, other, possible.nodes)
     return (
       possible.pods.some((other) => selects(term, pod, other) && isNear(other)) ||
       (selects(term, pod, pod) && !certain.pods.some((other) => selects(term, pod, other) && isPlaced(other)))
@@ -119,7 +125,7 @@ function sharesDomain(
   return (
     domain !== undefined &&
     [node, ...nodes].some(
-      ({ metadata }) => metadata.name === nodeOf(other) && metadata.labels?.[topologyKey] === domain,
+      ({ metadata }) => metadata.name === assignedNodeOf(other) && metadata.labels?.[topologyKey] === domain,
     )
   )
 }
@@ -139,7 +145,9 @@ function skewOf(
       !findUntoleratedTaint(each.spec.taints, pod.spec.tolerations, ['NoSchedule', 'NoExecute']))
   const countOn = (pods: readonly Pod[], ...names: readonly unknown[]): number =>
     countUids(
-      pods.filter((each) => isLive(each) && names.includes(nodeOf(each)) && selects(constraint, pod, each)),
+      pods.filter(
+        (each) => isLive(each) && names.includes(assignedNodeOf(each)) && selects(constraint, pod, each),
+      ),
     )
   if (node.metadata.labels?.[topologyKey] === undefined) return Infinity
   const counts = certain.nodes

@@ -13,7 +13,7 @@ import type { Kind } from '../../../lib/api/kind.ts'
 import { trusted, valueAt } from '../../../lib/api/meta/json.ts'
 import { controllerOf } from '../../../lib/api/meta/owner.ts'
 import { matchesLabels, selectorFromLabels } from '../../../lib/api/meta/selector.ts'
-import { parseTime } from '../../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../../lib/api/meta/time.ts'
 import type { Pod, ReplicaSet, Unsaved } from '../../../lib/api/persisted.ts'
 import type { PodTemplateSpec } from '../../../lib/api/types.ts'
 import { type ApiObject, keyOf, objectKey } from '../../../lib/client/index.ts'
@@ -23,27 +23,28 @@ import {
   beginsDeletion,
   countUids,
   firstProblem,
-  type Invariant,
+  type ControllerInvariant,
   isLive,
   onCreate,
   onDelete,
   onUpdate,
   ownedBy,
-  type Problem,
-  type Rule,
-  termOf,
+  type ReadProblem,
+  type SafetyRule,
+  changeTermOf,
   unless,
-  type View,
+  type ComponentView,
 } from './invariant.ts'
 
 interface Templated {
   readonly spec?: { readonly template?: PodTemplateSpec | undefined } | undefined
 }
 
-export const imageOf = (pod: Pick<Unsaved<Pod>, 'spec'> | undefined): string | undefined =>
+export const podImageOf = (pod: Pick<Unsaved<Pod>, 'spec'> | undefined): string | undefined =>
   pod?.spec?.containers[0]?.image
-export const wantedImage = ({ spec }: Templated): string | undefined => imageOf(spec?.template)
-export const replicasOf = (owner: ApiObject): number => Number(valueAt(owner, ['spec', 'replicas']) ?? 1)
+export const wantedImage = ({ spec }: Templated): string | undefined => podImageOf(spec?.template)
+export const desiredReplicasOf = (owner: ApiObject): number =>
+  Number(valueAt(owner, ['spec', 'replicas']) ?? 1)
 
 /** Whether the owner selects the pod. Every workload selects exactly the labels of its template. */
 function selects({ spec }: Templated, pod: Pod): boolean {
@@ -53,17 +54,20 @@ function selects({ spec }: Templated, pod: Pod): boolean {
 /** Whether the pod has been ready for its owner's `minReadySeconds`. */
 export function isAvailableAt(wallMs: number, owner: ApiObject, pod: Pod): boolean {
   const minReadyMs = Number(valueAt(owner, ['spec', 'minReadySeconds']) ?? 0) * 1000
-  const readyMs = parseTime(podCondition(pod, 'Ready')?.lastTransitionTime) ?? 0
+  const readyMs = parseApiTime(podCondition(pod, 'Ready')?.lastTransitionTime) ?? 0
   return isPodReady(pod) && (minReadyMs === 0 || readyMs + minReadyMs <= wallMs)
 }
 
 /** The uids of the pods whose deletion the author of `change` must know of, including that of `change`. */
-export function knownDeletions(change: ObjectChange<Pod>, view: View): ReadonlySet<string | undefined> {
+export function knownDeletions(
+  change: ObjectChange<Pod>,
+  view: ComponentView,
+): ReadonlySet<string | undefined> {
   // Controllers share a leader, but learn of each other's writes only from the cache.
   const author = change.causes[0]?.origin.author
   const isKnown = (each: ObjectChange<Pod>): boolean =>
     each.causes[0]?.origin.author === author
-      ? view.isKnown(each, termOf(change))
+      ? view.isKnown(each, changeTermOf(change))
       : each.revision <= view.horizon
   const deletions = view.objects
     .changesOf(pods)
@@ -82,11 +86,11 @@ export function podsOf(objects: ObjectLog, { metadata }: ApiObject): Pod[] {
  */
 export function surplusProblem(
   change: ObjectChange<Pod>,
-  view: View,
+  view: ComponentView,
   limit: number,
   counts: (pod: Pod) => boolean = () => true,
-): Problem {
-  const term = termOf(change)
+): ReadProblem {
+  const term = changeTermOf(change)
   const uid = change.after && controllerOf(change.after)?.uid
   const creations = view.objects
     .changesOf(pods)
@@ -113,7 +117,7 @@ export function surplusProblem(
 }
 
 /** An adoption follows a live read of the owner, so the owner was live after the pod became an orphan. */
-function adoptionProblem<T extends ApiObject>(kind: Kind<T>, pod: Pod, objects: ObjectLog): Problem {
+function adoptionProblem<T extends ApiObject>(kind: Kind<T>, pod: Pod, objects: ObjectLog): ReadProblem {
   const owner = controllerOf(pod)
   const orphaning = objects
     .history(pods, keyOf(pod))
@@ -130,7 +134,7 @@ function adoptionProblem<T extends ApiObject>(kind: Kind<T>, pod: Pod, objects: 
 }
 
 /** What holds for every controller that adopts and releases pods. */
-export function ownershipRules<T extends ApiObject & Templated>(kind: Kind<T>): readonly Rule[] {
+export function ownershipRules<T extends ApiObject & Templated>(kind: Kind<T>): readonly SafetyRule[] {
   return [
     onCreate(pods, (pod, view) =>
       unless(view.owners(kind, pod).some(isLive), 'was created for an owner that is being deleted'),
@@ -181,7 +185,7 @@ export function ownershipRules<T extends ApiObject & Templated>(kind: Kind<T>): 
   ]
 }
 
-function replicaInvariant(kind: Kind<Unsaved<ReplicaSet>>): Invariant {
+function replicaInvariant(kind: Kind<Unsaved<ReplicaSet>>): ControllerInvariant {
   return {
     rule: `A ${kind.kind} creates and deletes only as many pods as its replicas require, and adopts only matching pods while it exists.`,
     safety: [
@@ -191,10 +195,10 @@ function replicaInvariant(kind: Kind<Unsaved<ReplicaSet>>): Invariant {
         // The controller does not count a pod that it is about to release.
         const isSelected = (each: Pod): boolean =>
           view.versionsOf(pods, each).every((version) => owners.every((owner) => selects(owner, version)))
-        return surplusProblem(change, view, Math.max(...owners.map(replicasOf)), isSelected)
+        return surplusProblem(change, view, Math.max(...owners.map(desiredReplicasOf)), isSelected)
       }),
       onDelete(pods, (pod, view, change) => {
-        const wanted = Math.min(...view.owners(kind, pod).map(replicasOf))
+        const wanted = Math.min(...view.owners(kind, pod).map(desiredReplicasOf))
         if (
           wanted === Infinity ||
           view.versionsOf(pods, pod).some((version) => controllerOf(version)?.uid !== controllerOf(pod)?.uid)
@@ -206,7 +210,7 @@ function replicaInvariant(kind: Kind<Unsaved<ReplicaSet>>): Invariant {
         )
         const left = countUids(seen.filter(({ metadata }) => !deleted.has(metadata.uid)))
         return unless(
-          left >= wanted || !view.isKnown(change, termOf(change)),
+          left >= wanted || !view.isKnown(change, changeTermOf(change)),
           `was deleted, which leaves ${left} of ${wanted} pods`,
         )
       }),
@@ -225,8 +229,8 @@ function replicaInvariant(kind: Kind<Unsaved<ReplicaSet>>): Invariant {
           .find((pod) => isPodActive(pod) && !controllerOf(pod) && selects(set, pod))
         return (
           unless(
-            active.length === replicasOf(set) || (isFull && active.length < replicasOf(set)),
-            `has ${active.length} of ${replicasOf(set)} pods`,
+            active.length === desiredReplicasOf(set) || (isFull && active.length < desiredReplicasOf(set)),
+            `has ${active.length} of ${desiredReplicasOf(set)} pods`,
           ) ??
           unless(!orphan && active.every((pod) => selects(set, pod)), 'has a pod to adopt or release') ??
           unless(
@@ -241,5 +245,7 @@ function replicaInvariant(kind: Kind<Unsaved<ReplicaSet>>): Invariant {
   }
 }
 
-export const replicaSetInvariant: Invariant = replicaInvariant(replicaSets)
-export const replicationControllerInvariant: Invariant = replicaInvariant(trusted(replicationControllers))
+export const replicaSetInvariant: ControllerInvariant = replicaInvariant(replicaSets)
+export const replicationControllerInvariant: ControllerInvariant = replicaInvariant(
+  trusted(replicationControllers),
+)

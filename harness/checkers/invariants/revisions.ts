@@ -9,16 +9,25 @@ import { controllerOf } from '../../../lib/api/meta/owner.ts'
 import type { ControllerRevision, DaemonSet, Pod, StatefulSet, Unsaved } from '../../../lib/api/persisted.ts'
 import { type ApiObject, objectKey } from '../../../lib/client/index.ts'
 import type { ObjectLog } from '../../../lib/client/model/object-log.ts'
-import { countUids, onDelete, ownedBy, type Problem, type Rule, unless, type View } from './invariant.ts'
+import {
+  countUids,
+  onDelete,
+  ownedBy,
+  type ReadProblem,
+  type SafetyRule,
+  unless,
+  type ComponentView,
+} from './invariant.ts'
 import { podsOf, wantedImage } from './pod-owners.ts'
 
-export const hashOf = ({ metadata }: Pod): string => metadata.labels?.['controller-revision-hash'] ?? ''
+export const revisionHashOf = ({ metadata }: Pod): string =>
+  metadata.labels?.['controller-revision-hash'] ?? ''
 export const imageIn = ({ data }: ControllerRevision): string | undefined => wantedImage(trusted(data ?? {}))
 const uses = (pod: Pod, { metadata }: ControllerRevision): boolean =>
-  Boolean(metadata.name.endsWith(hashOf(pod)))
+  Boolean(metadata.name.endsWith(revisionHashOf(pod)))
 const limitOf = ({ spec }: StatefulSet | DaemonSet): number => spec.revisionHistoryLimit
 
-export function historyRule<T extends Unsaved<StatefulSet | DaemonSet>>(kind: Kind<T>): Rule {
+export function historyRule<T extends Unsaved<StatefulSet | DaemonSet>>(kind: Kind<T>): SafetyRule {
   return onDelete(controllerRevisions, (revision, view) => {
     const { namespace } = revision.metadata
     const sets = view.owners(kind, revision)
@@ -39,7 +48,7 @@ export function historyRule<T extends Unsaved<StatefulSet | DaemonSet>>(kind: Ki
   })
 }
 
-export function historyProblem(objects: ObjectLog, set: StatefulSet | DaemonSet): Problem {
+export function historyProblem(objects: ObjectLog, set: StatefulSet | DaemonSet): ReadProblem {
   const unused = ownedBy(objects.list(controllerRevisions, set.metadata.namespace), set.metadata.uid).filter(
     (revision) =>
       imageIn(revision) !== wantedImage(set) &&
@@ -54,7 +63,11 @@ export function historyProblem(objects: ObjectLog, set: StatefulSet | DaemonSet)
  * created again then has a new hash, and rolls out. See "a StatefulSet rolls out after a hash collision" in
  * `transcripts/exemptions.txt`.
  */
-export function hasLostRevision({ metadata }: Pod, set: StatefulSet | DaemonSet, view: View): boolean {
+export function hasLostRevision(
+  { metadata }: Pod,
+  set: StatefulSet | DaemonSet,
+  view: ComponentView,
+): boolean {
   const hash = metadata.labels?.['controller-revision-hash'] ?? ''
   const isLost = view.objects
     .changesOf(controllerRevisions)

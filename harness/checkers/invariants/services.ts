@@ -16,14 +16,14 @@ import { type ApiObject, keyOf, splitKey } from '../../../lib/client/index.ts'
 import type { ObjectLog } from '../../../lib/client/model/object-log.ts'
 import {
   firstProblem,
-  type Invariant,
+  type ControllerInvariant,
   isLive,
   on,
   ownedBy,
-  type Problem,
+  type ReadProblem,
   removesFinalizer,
   unless,
-  type View,
+  type ComponentView,
 } from './invariant.ts'
 
 const serviceLabel = 'kubernetes.io/service-name'
@@ -47,18 +47,18 @@ function backendsOf(service: Service | undefined, candidates: readonly Pod[]): s
   return selected.flatMap((pod) => (isServing(pod) && pod.status.podIP) || [])
 }
 
-function unknownAddressProblem(added: readonly string[], allowed: readonly string[]): Problem {
+function unknownAddressProblem(added: readonly string[], allowed: readonly string[]): ReadProblem {
   const unknown = added.find((address) => !allowed.includes(address))
   return unknown && `routes to ${unknown}, which is not a ready backend`
 }
 
-function recentBackends(view: View, namespace: string | undefined, name: string): string[] {
+function recentBackends(view: ComponentView, namespace: string | undefined, name: string): string[] {
   return view
     .states(services, namespace, name)
     .flatMap((service) => backendsOf(service, view.all(pods, namespace)))
 }
 
-function differenceOf(found: readonly string[], wanted: readonly string[]): Problem {
+function differenceOf(found: readonly string[], wanted: readonly string[]): ReadProblem {
   const left = found.toSorted().join(' ')
   const right = wanted.toSorted().join(' ')
   return unless(left === right, `routes to [${left}] instead of [${right}]`)
@@ -71,7 +71,11 @@ function slicedAddresses(objects: ObjectLog, { metadata }: Service, manager: str
 }
 
 /** Judges what Endpoints and EndpointSlices take from the spec of their Service. */
-function shapeProblem({ spec }: Service, { metadata }: ApiObject, ports: EndpointSlice['ports']): Problem {
+function shapeProblem(
+  { spec }: Service,
+  { metadata }: ApiObject,
+  ports: EndpointSlice['ports'],
+): ReadProblem {
   const textsOf = (list: typeof ports): string[] =>
     (list ?? []).map(({ name = '', port, protocol, appProtocol }) =>
       [name, port, protocol, appProtocol].join('/'),
@@ -84,7 +88,7 @@ function shapeProblem({ spec }: Service, { metadata }: ApiObject, ports: Endpoin
   )
 }
 
-function hintProblem({ spec }: Service, slice: EndpointSlice): Problem {
+function hintProblem({ spec }: Service, slice: EndpointSlice): ReadProblem {
   const isHinted = spec.trafficDistribution === 'PreferSameNode'
   const wrong = slice.endpoints?.find(
     ({ conditions, hints, nodeName }) =>
@@ -96,7 +100,7 @@ function hintProblem({ spec }: Service, slice: EndpointSlice): Problem {
 const selecting = (objects: ObjectLog): Service[] =>
   objects.list(services).filter(({ spec }) => spec.selector)
 
-export const endpointsInvariant: Invariant = {
+export const endpointsInvariant: ControllerInvariant = {
   rule: "A Service's Endpoints exist as long as it does, and list exactly its pods, each as ready only if it is.",
   safety: [
     on(endpoints, (change, view) => {
@@ -120,7 +124,7 @@ export const endpointsInvariant: Invariant = {
     }),
 }
 
-export const endpointSliceInvariant: Invariant = {
+export const endpointSliceInvariant: ControllerInvariant = {
   rule: "A Service's EndpointSlices list exactly its pods, each as ready only if it is ready and not terminating.",
   safety: [
     on(endpointSlices, ({ after }, view) =>
@@ -145,7 +149,7 @@ export const endpointSliceInvariant: Invariant = {
     ),
 }
 
-export const mirroringInvariant: Invariant = {
+export const mirroringInvariant: ControllerInvariant = {
   rule: 'The EndpointSlices of a Service without a selector mirror its Endpoints.',
   safety: [
     on(endpointSlices, ({ after }, view) =>
@@ -174,7 +178,7 @@ function isInRange({ spec }: ServiceCIDR, service: Service): boolean {
   return block !== undefined && address !== undefined && isInBlock(block, address)
 }
 
-export const serviceCidrInvariant: Invariant = {
+export const serviceCidrInvariant: ControllerInvariant = {
   rule: 'A ServiceCIDR keeps its finalizer as long as one of its addresses is in use, and each address of a Service has an IPAddress.',
   safety: [
     on(serviceCIDRs, (change, view) => {

@@ -8,41 +8,41 @@ import { statefulSets } from '../../../lib/api/apps/stateful-set.ts'
 import { persistentVolumeClaims } from '../../../lib/api/core/persistent-volume-claim.ts'
 import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
-import { claimNamesOf } from '../../../lib/api/core/volume-claims.ts'
+import { volumeClaimNamesOf } from '../../../lib/api/core/volume-claims.ts'
 import { deepEqual } from '../../../lib/api/meta/json.ts'
 import { controllerOf } from '../../../lib/api/meta/owner.ts'
 import type { ControllerRevision, Pod, StatefulSet } from '../../../lib/api/persisted.ts'
 import { type ApiObject, objectKey } from '../../../lib/client/index.ts'
-import { type ObjectChange, type ObjectLog, revisionOf } from '../../../lib/client/model/object-log.ts'
+import { type ObjectChange, type ObjectLog, storeRevisionOf } from '../../../lib/client/model/object-log.ts'
 import { sometimes } from '../../../lib/platform/instrumentation/coverage.ts'
 import {
   firstProblem,
-  type Invariant,
+  type ControllerInvariant,
   isLive,
   on,
   onCreate,
   onDelete,
   onUpdate,
   ownedBy,
-  type Problem,
-  termOf,
+  type ReadProblem,
+  changeTermOf,
   unless,
-  type View,
+  type ComponentView,
 } from './invariant.ts'
 import {
-  imageOf,
+  podImageOf,
   isAvailableAt,
   knownDeletions,
   ownershipRules,
   podsOf,
-  replicasOf,
+  desiredReplicasOf,
   wantedImage,
 } from './pod-owners.ts'
-import { hashOf, hasLostRevision, historyProblem, historyRule, imageIn } from './revisions.ts'
+import { revisionHashOf, hasLostRevision, historyProblem, historyRule, imageIn } from './revisions.ts'
 
 const ordinalOf = ({ metadata }: ApiObject): number => Number(metadata.name?.split('-').at(-1))
 const startOf = ({ spec }: StatefulSet): number => spec.ordinals?.start ?? 0
-const endOf = (set: StatefulSet): number => startOf(set) + replicasOf(set)
+const endOf = (set: StatefulSet): number => startOf(set) + desiredReplicasOf(set)
 const wants = (set: StatefulSet, object: ApiObject): boolean =>
   ordinalOf(object) >= startOf(set) && ordinalOf(object) < endOf(set)
 const deletesClaims = ({ spec }: StatefulSet, when: 'whenDeleted' | 'whenScaled'): boolean =>
@@ -56,14 +56,14 @@ function partitionOf(set: StatefulSet): number {
 }
 
 /** A write is right if any recent version of the set allows it. */
-function problemOfAll(sets: readonly StatefulSet[], find: (set: StatefulSet) => Problem): Problem {
+function problemOfAll(sets: readonly StatefulSet[], find: (set: StatefulSet) => ReadProblem): ReadProblem {
   const problems = sets.map(find)
   return problems.includes(undefined) ? undefined : problems.at(-1)
 }
 
 /** The names from `start` to before `end` that have had no available pod, other than `deleted` ones. */
 function unavailableIn(
-  view: View,
+  view: ComponentView,
   set: StatefulSet,
   [start, end]: readonly [number, number],
   deleted: ReadonlySet<unknown> = new Set(),
@@ -75,16 +75,21 @@ function unavailableIn(
   )
 }
 
-function orderProblem(view: View, set: StatefulSet, end: number, except?: string): Problem {
+function orderProblem(view: ComponentView, set: StatefulSet, end: number, except?: string): ReadProblem {
   const waited = isOrdered(set) ? unavailableIn(view, set, [startOf(set), end]) : []
   const unavailable = waited.find((name) => name !== except)
   return unavailable && `did not wait for ${unavailable} to be available`
 }
 
 /** An update goes from the highest ordinal down, also with `podManagementPolicy: Parallel`. */
-function updateProblem(view: View, set: StatefulSet, pod: Pod, change: ObjectChange<Pod>): Problem {
+function updateProblem(
+  view: ComponentView,
+  set: StatefulSet,
+  pod: Pod,
+  change: ObjectChange<Pod>,
+): ReadProblem {
   const limit = Number(set.spec.updateStrategy.rollingUpdate?.maxUnavailable ?? 1)
-  const deleted = view.isKnown(change, termOf(change)) ? knownDeletions(change, view) : undefined
+  const deleted = view.isKnown(change, changeTermOf(change)) ? knownDeletions(change, view) : undefined
   const count = unavailableIn(view, set, [ordinalOf(pod) + 1, endOf(set)], deleted).length + 1
   sometimes('limits: a StatefulSet updates several pods at once', count > 1)
   return (
@@ -94,7 +99,10 @@ function updateProblem(view: View, set: StatefulSet, pod: Pod, change: ObjectCha
 }
 
 /** The recent states of the set's `currentRevision`. Undefined where it was missing or had another owner. */
-function currentRevisions(view: View, { metadata, status }: StatefulSet): (ControllerRevision | undefined)[] {
+function currentRevisions(
+  view: ComponentView,
+  { metadata, status }: StatefulSet,
+): (ControllerRevision | undefined)[] {
   return view
     .states(controllerRevisions, metadata.namespace, status.currentRevision ?? '')
     .map((each) => (each && controllerOf(each)?.uid === metadata.uid ? each : undefined))
@@ -105,8 +113,8 @@ function currentRevisions(view: View, { metadata, status }: StatefulSet): (Contr
  * some recent state would excuse any revision. But caches do not go back, so only the states since the
  * leader's last write of the status count.
  */
-function revisionProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Problem {
-  const term = termOf(change)
+function revisionProblem(pod: Pod, view: ComponentView, change: ObjectChange<Pod>): ReadProblem {
+  const term = changeTermOf(change)
   const isOwn = ({ causes }: ObjectChange<ApiObject>): boolean =>
     causes.length > 0 &&
     causes.every(
@@ -121,9 +129,9 @@ function revisionProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Probl
   const cached = currentRevision === updateRevision || collisionCount ? undefined : currentRevision
   const sets = view
     .owners(statefulSets, pod)
-    .filter((set) => revisionOf(set) >= revisionOf(report?.before ?? set))
+    .filter((set) => storeRevisionOf(set) >= storeRevisionOf(report?.before ?? set))
   return problemOfAll(sets, (set) => {
-    const isUpdated = imageOf(pod) === wantedImage(set)
+    const isUpdated = podImageOf(pod) === wantedImage(set)
     if (set.spec.updateStrategy.type === 'OnDelete' || ordinalOf(pod) >= partitionOf(set))
       return unless(isUpdated, 'was created from an outdated template')
     const name = set.status.currentRevision
@@ -134,14 +142,14 @@ function revisionProblem(pod: Pod, view: View, change: ObjectChange<Pod>): Probl
       history.every(({ after }) => after && controllerOf(after)?.uid === set.metadata.uid)
     return unless(
       currentRevisions(view, set).some((each) =>
-        each ? hashOf(pod) === name && imageOf(pod) === imageIn(each) : isUpdated && !isCached,
+        each ? revisionHashOf(pod) === name && podImageOf(pod) === imageIn(each) : isUpdated && !isCached,
       ),
       `is below the partition, but was not created from the revision ${name}`,
     )
   })
 }
 
-function identityProblem(view: View, { spec }: StatefulSet, pod: Pod): Problem {
+function identityProblem(view: ComponentView, { spec }: StatefulSet, pod: Pod): ReadProblem {
   const { namespace, name } = pod.metadata
   const claims = (spec.volumeClaimTemplates ?? []).map(({ metadata }) => `${metadata.name}-${name}`)
   return (
@@ -149,7 +157,7 @@ function identityProblem(view: View, { spec }: StatefulSet, pod: Pod): Problem {
       pod.spec.hostname === name && (pod.spec.subdomain ?? '') === spec.serviceName,
       'has the wrong DNS name',
     ) ??
-    unless(deepEqual(claimNamesOf(pod), claims), 'has the wrong claims') ??
+    unless(deepEqual(volumeClaimNamesOf(pod), claims), 'has the wrong claims') ??
     unless(
       claims.every((claim) => view.states(persistentVolumeClaims, namespace, claim).some(isLive)),
       'was created before its claims',
@@ -180,7 +188,7 @@ const claimOwnerRule = on(persistentVolumeClaims, ({ before, after }, view) => {
   )
 })
 
-function retentionProblem(objects: ObjectLog, set: StatefulSet): Problem {
+function retentionProblem(objects: ObjectLog, set: StatefulSet): ReadProblem {
   const owner = deletesClaims(set, 'whenDeleted') ? set.metadata.uid : undefined
   const wrong = (set.spec.volumeClaimTemplates ?? [])
     .flatMap(({ metadata }) => podsOf(objects, set).map((pod) => `${metadata.name}-${pod.metadata.name}`))
@@ -195,7 +203,7 @@ function retentionProblem(objects: ObjectLog, set: StatefulSet): Problem {
   )
 }
 
-export const statefulSetInvariant: Invariant = {
+export const statefulSetInvariant: ControllerInvariant = {
   rule: 'A StatefulSet has at most one pod for each ordinal, with its own claims, and creates, updates and gracefully deletes them in order and within its partition.',
   safety: [
     ...ownershipRules(statefulSets),
@@ -207,7 +215,7 @@ export const statefulSetInvariant: Invariant = {
         before.status.currentRevision === after.status.currentRevision ||
           currentRevisions(view, before).includes(undefined) ||
           [after.status.updatedReplicas, after.status.readyReplicas].every(
-            (count = 0) => count === replicasOf(after),
+            (count = 0) => count === desiredReplicasOf(after),
           ),
         'changed its current revision before the rollout had ended',
       ),
@@ -230,7 +238,7 @@ export const statefulSetInvariant: Invariant = {
       if (!sets.every((each) => wants(each, pod))) return undefined
       const isOutdated = sets.some(
         (each) =>
-          (wantedImage(each) !== imageOf(pod) || hasLostRevision(pod, each, view)) &&
+          (wantedImage(each) !== podImageOf(pod) || hasLostRevision(pod, each, view)) &&
           ordinal >= partitionOf(each),
       )
       if (!isOutdated) return 'was deleted, although it is wanted and up to date'
@@ -240,7 +248,7 @@ export const statefulSetInvariant: Invariant = {
   findWork: (objects) =>
     firstProblem(objects.list(statefulSets).filter(isLive), (set) => {
       const owned = podsOf(objects, set)
-      const wanted = replicasOf(set)
+      const wanted = desiredReplicasOf(set)
       // The claims of the workloads never bind, so a pod with claims never becomes ready.
       const hasClaims = set.spec.volumeClaimTemplates !== undefined
       const { observedGeneration, availableReplicas = 0 } = set.status
@@ -250,7 +258,7 @@ export const statefulSetInvariant: Invariant = {
           `does not have ${wanted} ready pods`,
         ) ??
         unless(
-          owned.every((pod) => ordinalOf(pod) < partitionOf(set) || imageOf(pod) === wantedImage(set)),
+          owned.every((pod) => ordinalOf(pod) < partitionOf(set) || podImageOf(pod) === wantedImage(set)),
           'has an outdated pod',
         ) ??
         unless(

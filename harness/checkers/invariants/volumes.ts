@@ -4,7 +4,7 @@ import { persistentVolumeClaims } from '../../../lib/api/core/persistent-volume-
 import { persistentVolumes } from '../../../lib/api/core/persistent-volume.ts'
 import { isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
-import { claimNameOf, claimNamesOf } from '../../../lib/api/core/volume-claims.ts'
+import { volumeClaimNameOf, volumeClaimNamesOf } from '../../../lib/api/core/volume-claims.ts'
 import { claimProtection, volumeProtection } from '../../../lib/api/core/volume-protection.ts'
 import { valueAt } from '../../../lib/api/meta/json.ts'
 import { parseQuantity, toNumber } from '../../../lib/api/meta/quantity.ts'
@@ -24,14 +24,14 @@ import { csiClass } from './workload-names.ts'
 import {
   beginsDeletion,
   firstProblem,
-  type Invariant,
+  type ControllerInvariant,
   isLive,
   on,
   onCreate,
   onDelete,
   onUpdate,
   removesFinalizer,
-  termOf,
+  changeTermOf,
   unless,
 } from './invariant.ts'
 
@@ -54,7 +54,7 @@ function fits({ metadata, spec: volume }: PersistentVolume, { spec: claim }: Per
   )
 }
 
-export const binderInvariant: Invariant = {
+export const binderInvariant: ControllerInvariant = {
   rule: 'A claim is bound to a fitting volume that is reserved for it, and the volume is released only when the claim is gone.',
   safety: [
     onUpdate(persistentVolumeClaims, (before, after, view) => {
@@ -128,7 +128,7 @@ export const binderInvariant: Invariant = {
     }),
 }
 
-export const volumeProtectionInvariant: Invariant = {
+export const volumeProtectionInvariant: ControllerInvariant = {
   rule: 'A volume keeps its finalizer as long as it is bound.',
   safety: [
     on(persistentVolumes, (change) =>
@@ -151,11 +151,11 @@ function uses(pod: Pod, { metadata }: PersistentVolumeClaim): boolean {
   return (
     Boolean(pod.spec.nodeName) &&
     pod.metadata.namespace === metadata.namespace &&
-    claimNamesOf(pod).includes(metadata.name)
+    volumeClaimNamesOf(pod).includes(metadata.name)
   )
 }
 
-export const claimProtectionInvariant: Invariant = {
+export const claimProtectionInvariant: ControllerInvariant = {
   rule: 'A claim keeps its finalizer as long as a pod uses it.',
   safety: [
     on(persistentVolumeClaims, (change, { objects }) => {
@@ -188,10 +188,12 @@ export const claimProtectionInvariant: Invariant = {
 }
 
 function ephemeralClaimsOf(pod: Pod): readonly string[] {
-  return (pod.spec.volumes ?? []).flatMap((volume) => (volume.ephemeral && claimNameOf(pod, volume)) || [])
+  return (pod.spec.volumes ?? []).flatMap(
+    (volume) => (volume.ephemeral && volumeClaimNameOf(pod, volume)) || [],
+  )
 }
 
-export const ephemeralVolumeInvariant: Invariant = {
+export const ephemeralVolumeInvariant: ControllerInvariant = {
   rule: 'Each ephemeral volume of a pod has a claim, which that pod owns.',
   safety: [
     onCreate(persistentVolumeClaims, (claim, view) =>
@@ -214,7 +216,7 @@ export const ephemeralVolumeInvariant: Invariant = {
     ),
 }
 
-export const expanderInvariant: Invariant = {
+export const expanderInvariant: ControllerInvariant = {
   rule: 'A volume grows only at the request of its claim, and never shrinks.',
   safety: [
     onUpdate(persistentVolumes, (before, after) =>
@@ -247,7 +249,7 @@ function rivalsOf(objects: ObjectLog, attachment: VolumeAttachment): VolumeAttac
   return objects.list(volumeAttachments).filter((other) => isRival(other, attachment))
 }
 
-export const attachDetachInvariant: Invariant = {
+export const attachDetachInvariant: ControllerInvariant = {
   rule: 'A volume is attached to the nodes whose pods use it, and to only one unless it can be shared.',
   safety: [
     onCreate(volumeAttachments, ({ spec }, view) =>
@@ -261,12 +263,12 @@ export const attachDetachInvariant: Invariant = {
     onCreate(volumeAttachments, (attachment, view, change) => {
       // Excuse a creation that the leader does not know of. A request that timed out may still be processed
       // (StatusReasonTimeout), and nothing can withdraw it.
-      if (!view.isKnown(change, termOf(change))) return undefined
+      if (!view.isKnown(change, changeTermOf(change))) return undefined
       const rival = rivalsOf(view.objects, attachment).find((other) => {
         const creation = view.objects
           .history(volumeAttachments, keyOf(other))
           .findLast(({ before }) => !before)
-        return creation && view.isKnown(creation, termOf(change))
+        return creation && view.isKnown(creation, changeTermOf(change))
       })
       return rival && `attaches a ReadWriteOnce volume that is still attached to ${rival.spec.nodeName}`
     }),
@@ -333,7 +335,7 @@ export const attachDetachInvariant: Invariant = {
     }),
 }
 
-export const attributesClassInvariant: Invariant = {
+export const attributesClassInvariant: ControllerInvariant = {
   rule: 'A VolumeAttributesClass keeps its finalizer as long as a claim or volume uses it.',
   safety: [
     on(volumeAttributesClasses, (change, view) => {

@@ -1,6 +1,6 @@
 /** The names by which the invariants recognize the objects of a workload. */
 export const csiClass = 'csi'
-export const zoneLabel = 'topology.kubernetes.io/zone'
+export const workloadZoneLabel = 'topology.kubernetes.io/zone'
 /**
  * The zone of the nodes that send no heartbeat. With at most three nodes, a zone is never partially
  * disrupted, so its eviction rate is constant.

@@ -5,7 +5,7 @@ import { pick, type Random, seededRandom } from '../../../lib/platform/random.ts
 import { runs } from '../../../lib/platform/testing/runs.ts'
 import { checkAgainstModel, isFromCatalog } from '../check-model.ts'
 import { Budget } from '../engine/budget.ts'
-import { Search } from '../engine/search.ts'
+import { LinearizationSearch } from '../engine/search.ts'
 import { type Generated, generateHistory, subjects, withStaleRead } from '../generated-history.fixture.ts'
 import { ModelSpace } from '../model-space.ts'
 import { findLocalConflict } from '../windows.ts'
@@ -61,11 +61,15 @@ function localConflictOf(history: readonly Generated[], model: AnyModel, sizes: 
 }
 
 /** The same goes for the approximations. */
-function findsOrder(history: readonly Generated[], model: AnyModel, mode: Search['mode']): boolean {
+function findsOrder(
+  history: readonly Generated[],
+  model: AnyModel,
+  mode: LinearizationSearch['mode'],
+): boolean {
   const operations = exchangesOf(history, model)
   const budget = new Budget()
   const space = new ModelSpace({ model, operations }, budget)
-  const search = new Search(space, space.candidates, budget, mode)
+  const search = new LinearizationSearch(space, space.candidates, budget, mode)
   while (!search.takeTurn());
   return search.stuck === undefined
 }

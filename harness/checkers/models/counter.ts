@@ -5,8 +5,8 @@
 import {
   byCall,
   byReturn,
-  compare,
-  type Exchange,
+  compareTimes,
+  type ValidOperation,
   isAbsent,
   isCompleted,
 } from '../../history/model-operation.ts'
@@ -17,7 +17,7 @@ export type CounterInput =
   | { readonly type: 'read' | 'increment' }
   | { readonly type: 'add'; readonly value: number }
 
-type Counted = Exchange<CounterInput>
+type Counted = ValidOperation<CounterInput>
 
 /** @throws RangeError */
 export function counter(initial: number = 0): CatalogModel<number, CounterInput, unknown> {
@@ -139,7 +139,7 @@ function findRepeatedCount(operations: readonly Counted[]): Conflict | undefined
 }
 
 function runningSum(operations: readonly Counted[], time: 'callMs' | 'returnMs') {
-  const sorted = operations.toSorted((a, b) => compare(a[time], b[time]))
+  const sorted = operations.toSorted((a, b) => compareTimes(a[time], b[time]))
   const sums = [0]
   for (const { input } of sorted) sums.push((sums.at(-1) ?? 0) + amountOf(input))
   return (isEarly: (atMs: number) => boolean): number =>

@@ -2,7 +2,7 @@
  * Lists that transactions append to and read, as in Elle's list-append workload. A list is empty at first.
  */
 import { defined } from '../../../lib/platform/assert.ts'
-import { type Exchange, isAbsent, isCompleted } from '../../history/model-operation.ts'
+import { type ValidOperation, isAbsent, isCompleted } from '../../history/model-operation.ts'
 import { type ValueKey, valueKey } from '../../history/values.ts'
 import { decideLists, elementsOf, type ListStep } from '../procedures/list-order.ts'
 import type { CatalogModel } from './model.ts'
@@ -56,7 +56,7 @@ function areEqual(these: readonly ValueKey[], those: readonly ValueKey[]): boole
   return these.length === those.length && these.every((element, at) => element === those[at])
 }
 
-function problemOf(operation: Exchange<ListAppendInput, readonly ListStep[]>): string | undefined {
+function problemOf(operation: ValidOperation<ListAppendInput, readonly ListStep[]>): string | undefined {
   const { input, output } = operation
   if (!areSteps(input.value))
     return "needs a list of steps such as ['r', key, null] and ['append', key, element]"

@@ -1,5 +1,5 @@
 /** The interface of a sequential model. `init` and `step` define it, and the rest makes its check faster. */
-import type { Exchange, Timed } from '../../history/model-operation.ts'
+import type { ValidOperation, Timed } from '../../history/model-operation.ts'
 import type { Budget } from '../engine/budget.ts'
 import type { HistorySpace } from '../engine/space.ts'
 
@@ -21,7 +21,7 @@ export interface Model<State, Input, Output> {
   /** Whether the operation changes no state in which it is legal. */
   isReadOnly?(input: Input, output: Output | undefined): boolean
   /** Decides the operations of one key without a search, or returns undefined to leave them to the search. */
-  decide?(operations: readonly Exchange<Input, Output>[], initial: State): Decision | undefined
+  decide?(operations: readonly ValidOperation<Input, Output>[], initial: State): Decision | undefined
 }
 
 /** A valid order, which the checker verifies, or a conflict. */
@@ -44,7 +44,7 @@ export interface CatalogModel<State, Input, Output> extends Model<State, Input, 
   /** Whether a history in which no operation returned holds. Otherwise such a history is inconclusive. */
   readonly holdsVacuously?: boolean
   /** Completes the sentence "operation 3 …" if the operation is invalid in another way. */
-  problemOf?(operation: Exchange<Input, Output>): string | undefined
+  problemOf?(operation: ValidOperation<Input, Output>): string | undefined
   /** The memory that `decide` needs for the parts of one operation, if its input can have any size. */
   decisionBytes?(input: Input): number
   /** Like `step` on one new object, so that verifying an order copies no large state. */
@@ -55,19 +55,21 @@ export interface CatalogModel<State, Input, Output> extends Model<State, Input, 
    */
   stateAfter?(input: Input, output: Output | undefined): State | undefined
   /** Divides the operations of one key into groups that do not affect each other. */
-  split?(operations: readonly Exchange<Input, Output>[]): Iterable<readonly Exchange<Input, Output>[]>
+  split?(
+    operations: readonly ValidOperation<Input, Output>[],
+  ): Iterable<readonly ValidOperation<Input, Output>[]>
   /**
    * An easier problem that has an order exactly if the given operations have one, with the same ids. If the
    * easier problem keeps the list of operations, its model must accept the same sequences of them.
    */
-  simplify?(operations: readonly Exchange<Input, Output>[], budget: Budget): Problem | HistorySpace
+  simplify?(operations: readonly ValidOperation<Input, Output>[], budget: Budget): ModelProblem | HistorySpace
 }
 
 export type AnyModel = Model<unknown, unknown, unknown>
 
-export interface Problem<State = unknown, Input = unknown> {
+export interface ModelProblem<State = unknown, Input = unknown> {
   readonly model: Model<State, Input, unknown>
-  readonly operations: readonly (Exchange<Input> & {
+  readonly operations: readonly (ValidOperation<Input> & {
     /**
      * An optional operation takes effect in its interval, or never. It is left out if its `returnMs` is
      * before its `callMs`.

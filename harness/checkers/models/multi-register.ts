@@ -1,8 +1,8 @@
 /** Registers that transactions read and write together, as in the `history.edn` of a run. */
-import { type Exchange, isCompleted } from '../../history/model-operation.ts'
+import { type ValidOperation, isCompleted } from '../../history/model-operation.ts'
 import { type ValueKey, valueKey, valueText } from '../../history/values.ts'
 import { KeyGroups } from '../partition.ts'
-import type { Access } from '../procedures/register-access.ts'
+import type { RegisterAccess } from '../procedures/register-access.ts'
 import { decideRegister } from '../procedures/register-order.ts'
 import { productOf, registerProblem } from '../procedures/register-problem.ts'
 import { addTo } from '../sorted.ts'
@@ -16,7 +16,7 @@ export interface TransactionInput {
   readonly value: readonly Step[]
 }
 
-type Transaction = Exchange<TransactionInput, readonly Step[]>
+type Transaction = ValidOperation<TransactionInput, readonly Step[]>
 type Values = ReadonlyMap<ValueKey, unknown>
 
 const isWrite = ([kind]: Step): boolean => kind === 'w' || kind === 'write'
@@ -86,11 +86,11 @@ function problemOf(operation: Transaction): string | undefined {
 
 /** What each transaction reads from a register before it writes there, and what it writes last. */
 function accessesOf(operations: readonly Transaction[]) {
-  const byKey = new Map<ValueKey, Access[]>()
+  const byKey = new Map<ValueKey, RegisterAccess[]>()
   let conflict: Conflict | undefined
   for (const operation of operations) {
     const { id, callMs, returnMs, input, output } = operation
-    const own = new Map<ValueKey, Access>()
+    const own = new Map<ValueKey, RegisterAccess>()
     for (const step of output ?? input.value.filter(isWrite)) {
       const key = valueKey(step[1])
       const value = valueKey(step[2])

@@ -1,5 +1,5 @@
 /** A first-in, first-out queue. A dequeue returns null if it is empty. */
-import { type Exchange, isAbsent, isCompleted } from '../../history/model-operation.ts'
+import { type ValidOperation, isAbsent, isCompleted } from '../../history/model-operation.ts'
 import { type ValueKey, valueKey } from '../../history/values.ts'
 import { decideQueue, type QueueHistory } from '../procedures/queue-order.ts'
 import { QueueSpace } from '../procedures/queue-space.ts'
@@ -40,11 +40,11 @@ export function queue(): CatalogModel<unknown[], QueueInput, unknown> {
   }
 }
 
-function historyOf(operations: readonly Exchange<QueueInput>[]): QueueHistory {
-  const enqueues = new Map<ValueKey, Exchange[]>()
-  const dequeues = new Map<ValueKey, Exchange[]>()
-  const empty = new Array<Exchange>()
-  const pending = new Array<Exchange>()
+function historyOf(operations: readonly ValidOperation<QueueInput>[]): QueueHistory {
+  const enqueues = new Map<ValueKey, ValidOperation[]>()
+  const dequeues = new Map<ValueKey, ValidOperation[]>()
+  const empty = new Array<ValidOperation>()
+  const pending = new Array<ValidOperation>()
   for (const operation of operations) {
     const { input, output } = operation
     if (input.type === 'enqueue') addTo(enqueues, valueKey(input.value), operation)

@@ -1,8 +1,8 @@
 /** A register with reads, writes, deletes and compare-and-swap. An empty one reads as null. */
-import { type Exchange, isCompleted } from '../../history/model-operation.ts'
+import { type ValidOperation, isCompleted } from '../../history/model-operation.ts'
 import type { RegisterInput } from '../../history/register-history.ts'
 import { valueKey } from '../../history/values.ts'
-import type { Access } from '../procedures/register-access.ts'
+import type { RegisterAccess } from '../procedures/register-access.ts'
 import { decideRegister } from '../procedures/register-order.ts'
 import { registerProblem } from '../procedures/register-problem.ts'
 import type { CatalogModel } from './model.ts'
@@ -38,12 +38,12 @@ export function register(initial: unknown = null): CatalogModel<unknown, Registe
   }
 }
 
-function accessOf({ id, callMs, returnMs, input, output }: Exchange<RegisterInput>): Access {
+function accessOf({ id, callMs, returnMs, input, output }: ValidOperation<RegisterInput>): RegisterAccess {
   const access = (
-    reads?: Access['reads'],
-    writes?: Access['writes'],
-    excludes?: Access['excludes'],
-  ): Access => ({
+    reads?: RegisterAccess['reads'],
+    writes?: RegisterAccess['writes'],
+    excludes?: RegisterAccess['excludes'],
+  ): RegisterAccess => ({
     id,
     callMs,
     returnMs,

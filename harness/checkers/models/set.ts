@@ -4,7 +4,7 @@
  * search is fast.
  */
 import { itemsIn } from '../../../lib/platform/narrowing.ts'
-import { type Exchange, isCompleted } from '../../history/model-operation.ts'
+import { type ValidOperation, isCompleted } from '../../history/model-operation.ts'
 import { type ValueKey, valueKey } from '../../history/values.ts'
 import { decideRegister } from '../procedures/register-order.ts'
 import { decideGrowingSet } from '../procedures/set-order.ts'
@@ -15,7 +15,7 @@ export type SetInput =
   | { readonly type: 'add' | 'remove' | 'contains'; readonly value: unknown }
   | { readonly type: 'read' }
 
-type SetOperation = Exchange<SetInput>
+type SetOperation = ValidOperation<SetInput>
 
 /** The most pairs of an element and a read that are examined before the search. */
 const pairsMax = 2_000_000

@@ -7,14 +7,14 @@
  * The lists are examined one at a time, and only their edges are kept, so that a long history fits in memory.
  */
 import { defined } from '../../../lib/platform/assert.ts'
-import { type Exchange, isCompleted, nameOf } from '../../history/model-operation.ts'
+import { type ValidOperation, isCompleted, operationNameOf } from '../../history/model-operation.ts'
 import { type ValueKey, valueKey } from '../../history/values.ts'
 import { type Dependency, DependencyGraph, realTime, realTimeText } from '../dependency-graph.ts'
 import { type Conflict, conflictOf, type Decision } from '../models/model.ts'
 
 export type ListStep = readonly [kind: 'r' | 'append', key: unknown, value: unknown]
 
-type Transaction = Exchange<{ readonly value: readonly ListStep[] }, readonly ListStep[]>
+type Transaction = ValidOperation<{ readonly value: readonly ListStep[] }, readonly ListStep[]>
 
 /** What one transaction does with one list. */
 interface Use {
@@ -90,7 +90,7 @@ export function decideLists(transactions: readonly Transaction[]): Decision | un
     return { target, text: dependencyTexts[kind](key), witness: kind === 'appended' ? witness : undefined }
   }
   const steps = graph.shortestCycle().map(describe)
-  const names = steps.map(({ target }) => nameOf(target, target.id))
+  const names = steps.map(({ target }) => operationNameOf(target, target.id))
   const path = steps.map(({ text }, at) => `${text} ${names[at]}`).join(', which ')
   return conflictOf(
     `transactions form a cycle: ${names.at(-1)} ${path}`,

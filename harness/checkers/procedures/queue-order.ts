@@ -12,7 +12,7 @@ import { defined } from '../../../lib/platform/assert.ts'
 import {
   byCall,
   byReturn,
-  compare,
+  compareTimes,
   type Interval,
   isCompleted,
   type Timed,
@@ -144,7 +144,7 @@ export function orderOfPairs(sequence: Iterable<Pair>): readonly Timed[] {
     if (enqueue) moments.push({ atMs: enteredMs, operation: enqueue })
     if (dequeue && leftMs < Infinity) moments.push({ atMs: leftMs, operation: dequeue })
   }
-  return moments.sort((a, b) => compare(a.atMs, b.atMs)).map(({ operation }) => operation)
+  return moments.sort((a, b) => compareTimes(a.atMs, b.atMs)).map(({ operation }) => operation)
 }
 
 function operationsOf({ enqueue, dequeue }: Passage): readonly (Timed | undefined)[] {

@@ -14,7 +14,7 @@ import { defined } from '../../../lib/platform/assert.ts'
 import { byCall, byReturn, isCompleted, isPending, type Timed } from '../../history/model-operation.ts'
 import type { ValueKey } from '../../history/values.ts'
 import type { Budget } from '../engine/budget.ts'
-import { type Candidate, type HistorySpace, illegal, type Placed } from '../engine/space.ts'
+import { type CandidateOperation, type HistorySpace, illegal, type Placed } from '../engine/space.ts'
 import { countBefore } from '../sorted.ts'
 import { orderOfPairs, type Pair, type QueueHistory } from './queue-order.ts'
 
@@ -36,7 +36,7 @@ interface State {
 
 export class QueueSpace implements HistorySpace {
   readonly operations: readonly Move[]
-  readonly candidates: readonly Candidate[]
+  readonly candidates: readonly CandidateOperation[]
   readonly #budget: Budget
   readonly #enqueues: readonly Move[]
   /** For each enqueue, the earliest call from there on. */
@@ -84,7 +84,7 @@ export class QueueSpace implements HistorySpace {
     return this.#stateOf(state).offered === undefined
   }
 
-  step(state: number, { index, callMs }: Candidate, dueMs: number): number {
+  step(state: number, { index, callMs }: CandidateOperation, dueMs: number): number {
     const before = this.#stateOf(state)
     const { front, claimed, offered } = before
     const { type, value } = defined(this.operations[index], 'operation', index)

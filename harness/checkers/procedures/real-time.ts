@@ -1,5 +1,5 @@
 /** Questions about the times of operations that the decision procedures share. */
-import { compare, type Timed } from '../../history/model-operation.ts'
+import { compareTimes, type Timed } from '../../history/model-operation.ts'
 import { countBefore } from '../sorted.ts'
 
 /** The first pair of `order` in which the later operation returned before the earlier one was called. */
@@ -29,7 +29,7 @@ export function runningBest<T>(
   scoreOf: (item: T) => number,
 ): (isEarly: (atMs: number) => boolean) => T | undefined {
   const records: T[] = []
-  for (const item of items.toSorted((a, b) => compare(timeOf(a), timeOf(b)))) {
+  for (const item of items.toSorted((a, b) => compareTimes(timeOf(a), timeOf(b)))) {
     const best = records.at(-1)
     if (best === undefined || scoreOf(item) > scoreOf(best)) records.push(item)
   }

@@ -3,17 +3,17 @@ import type { Timed } from '../../history/model-operation.ts'
 import type { ValueKey } from '../../history/values.ts'
 
 /** A compare-and-swap that succeeded or is pending reads and writes. One that failed only excludes. */
-export interface Access extends Timed {
+export interface RegisterAccess extends Timed {
   readonly reads: ValueKey | undefined
   readonly excludes: ValueKey | undefined
   readonly writes: ValueKey | undefined
 }
 
 /** Where a value comes from: its only write, the initial state alone, or more than one of those. */
-export type Source = Access | 'initial' | 'several'
+export type Source = RegisterAccess | 'initial' | 'several'
 
-export function sourcesOf(
-  accesses: readonly Access[],
+export function valueSourcesOf(
+  accesses: readonly RegisterAccess[],
   initial: ValueKey,
 ): ReadonlyMap<ValueKey | undefined, Source> {
   const sources = new Map<ValueKey, Source>([[initial, 'initial']])

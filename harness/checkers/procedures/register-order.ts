@@ -9,28 +9,28 @@
  * Reads of repeated values and failed comparisons are left out of the blocks. A conflict without them is
  * still a conflict, but only the search can find an order with them.
  */
-import { byCall, compare, isCompleted } from '../../history/model-operation.ts'
+import { byCall, compareTimes, isCompleted } from '../../history/model-operation.ts'
 import type { ValueKey } from '../../history/values.ts'
 import { type Conflict, conflictOf, type Decision } from '../models/model.ts'
 import { addTo } from '../sorted.ts'
 import { findReversal, firstToReturn, lastToBeCalled, runningBest } from './real-time.ts'
-import { type Access, sourcesOf } from './register-access.ts'
+import { type RegisterAccess, valueSourcesOf } from './register-access.ts'
 
 /** A value with one source that some operation has read. */
 interface Version {
-  readonly write: Access | undefined
-  reads: Access[]
+  readonly write: RegisterAccess | undefined
+  reads: RegisterAccess[]
   /** A completed operation that is possible only if the value was written. */
-  readonly witness: Access
+  readonly witness: RegisterAccess
   /** The compare-and-swap that replaced it. */
-  swap: Access | undefined
+  swap: RegisterAccess | undefined
 }
 
 type Versions = ReadonlyMap<ValueKey | undefined, Version>
-type Sources = ReturnType<typeof sourcesOf>
+type Sources = ReturnType<typeof valueSourcesOf>
 
 interface Block {
-  readonly order: readonly Access[]
+  readonly order: readonly RegisterAccess[]
   /** The register holds the block's values at least in this span, which may be a single instant. */
   readonly fromMs: number
   readonly untilMs: number
@@ -38,12 +38,12 @@ interface Block {
 
 const overwritten = 'a value was read after it had been overwritten'
 
-export function decideRegister(accesses: readonly Access[], initial: ValueKey): Decision | undefined {
-  const sources = sourcesOf(accesses, initial)
+export function decideRegister(accesses: readonly RegisterAccess[], initial: ValueKey): Decision | undefined {
+  const sources = valueSourcesOf(accesses, initial)
   const versions = versionsOf(accesses, sources)
   if ('conflict' in versions) return versions
   const required = accesses.filter((access) => isCompleted(access) || versions.has(access.writes))
-  const isLeftOut = ({ reads, excludes }: Access): boolean =>
+  const isLeftOut = ({ reads, excludes }: RegisterAccess): boolean =>
     excludes !== undefined || (reads !== undefined && !versions.has(reads))
   if (!required.some(isLeftOut)) return orderBlocks(required, versions, initial)
   const partial = versions.size > 0 && orderBlocks(required, versions, initial)
@@ -51,16 +51,16 @@ export function decideRegister(accesses: readonly Access[], initial: ValueKey): 
   return findStaleRead(accesses, initial) ?? findWrongFailure(accesses, versions)
 }
 
-function versionsOf(accesses: readonly Access[], sources: Sources): Versions | Conflict {
+function versionsOf(accesses: readonly RegisterAccess[], sources: Sources): Versions | Conflict {
   const versions = new Map<ValueKey | undefined, Version>()
   for (const witness of accesses.filter(isCompleted)) {
     // A pending compare-and-swap whose value was read has itself read the value that it expected.
-    for (let reader: Access | undefined = witness; reader?.reads !== undefined; ) {
+    for (let reader: RegisterAccess | undefined = witness; reader?.reads !== undefined; ) {
       const source = sources.get(reader.reads)
       if (source === undefined)
         return conflictOf('a value was read that had not been written', [reader, witness])
       if (source === 'several') break
-      const write: Access | undefined = source === 'initial' ? undefined : source
+      const write: RegisterAccess | undefined = source === 'initial' ? undefined : source
       const known = versions.get(reader.reads)
       const version: Version = known ?? { write, reads: [], witness, swap: undefined }
       if (!known) versions.set(reader.reads, version)
@@ -79,14 +79,14 @@ function versionsOf(accesses: readonly Access[], sources: Sources): Versions | C
   return versions
 }
 
-function orderBlocks(required: readonly Access[], versions: Versions, initial: ValueKey): Decision {
+function orderBlocks(required: readonly RegisterAccess[], versions: Versions, initial: ValueKey): Decision {
   const writes = required.filter((access) => access.writes !== undefined)
   const blocks = writes
     .filter(({ reads }) => !versions.has(reads))
     .map((write) => blockOf([write], write.writes, versions))
   if (versions.has(initial)) blocks.push({ ...blockOf([], initial, versions), fromMs: -Infinity })
-  blocks.sort((a, b) => compare(a.fromMs, b.fromMs) || compare(a.untilMs, b.untilMs))
-  const order: Access[] = []
+  blocks.sort((a, b) => compareTimes(a.fromMs, b.fromMs) || compareTimes(a.untilMs, b.untilMs))
+  const order: RegisterAccess[] = []
   for (const block of blocks) for (const access of block.order) order.push(access)
   const reversal = findReversal(order)
   if (reversal) {
@@ -109,7 +109,7 @@ function orderBlocks(required: readonly Access[], versions: Versions, initial: V
 }
 
 /** Extends `order`, which leaves `value` in the register, by all that must follow it directly. */
-function blockOf(order: Access[], value: ValueKey | undefined, versions: Versions): Block {
+function blockOf(order: RegisterAccess[], value: ValueKey | undefined, versions: Versions): Block {
   for (let version = versions.get(value); version; version = versions.get(version.swap?.writes)) {
     for (const read of version.reads.sort(byCall)) order.push(read)
     if (version.swap) order.push(version.swap)
@@ -120,15 +120,18 @@ function blockOf(order: Access[], value: ValueKey | undefined, versions: Version
 }
 
 /** Adds to each pending write the operation that shows that it took effect. */
-function witnessed(accesses: readonly Access[], versions: Versions): readonly (Access | undefined)[] {
+function witnessed(
+  accesses: readonly RegisterAccess[],
+  versions: Versions,
+): readonly (RegisterAccess | undefined)[] {
   return accesses.flatMap((each) => (isCompleted(each) ? each : [each, versions.get(each.writes)?.witness]))
 }
 
 /** Finds a read for which every write of its value came too late, or was certainly overwritten. */
-function findStaleRead(accesses: readonly Access[], initial: ValueKey): Conflict | undefined {
-  const callOf = ({ callMs }: Access): number => callMs
-  const returnOf = ({ returnMs }: Access): number => returnMs
-  const writes = new Map<ValueKey | undefined, Access[]>()
+function findStaleRead(accesses: readonly RegisterAccess[], initial: ValueKey): Conflict | undefined {
+  const callOf = ({ callMs }: RegisterAccess): number => callMs
+  const returnOf = ({ returnMs }: RegisterAccess): number => returnMs
+  const writes = new Map<ValueKey | undefined, RegisterAccess[]>()
   for (const access of accesses) if (access.writes !== undefined) addTo(writes, access.writes, access)
   const lastWrites = new Map([...writes].map(([value, list]) => [value, runningBest(list, callOf, returnOf)]))
   const certain = accesses.filter((access) => isCompleted(access) && access.excludes === undefined)
@@ -145,8 +148,8 @@ function findStaleRead(accesses: readonly Access[], initial: ValueKey): Conflict
 }
 
 /** Finds a comparison that failed between two operations that both saw the value that it expected. */
-function findWrongFailure(accesses: readonly Access[], versions: Versions): Conflict | undefined {
-  const spans = new Map<ValueKey | undefined, readonly [Access, Access]>()
+function findWrongFailure(accesses: readonly RegisterAccess[], versions: Versions): Conflict | undefined {
+  const spans = new Map<ValueKey | undefined, readonly [RegisterAccess, RegisterAccess]>()
   for (const [value, { write, reads, swap }] of versions) {
     const all = [write, ...reads, swap].filter((access) => access !== undefined)
     spans.set(value, [firstToReturn(all), lastToBeCalled(all)])

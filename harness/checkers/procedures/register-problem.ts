@@ -9,9 +9,9 @@
  */
 import { byReturn, isCompleted, type Timed } from '../../history/model-operation.ts'
 import type { ValueKey } from '../../history/values.ts'
-import type { Problem } from '../models/model.ts'
+import type { ModelProblem } from '../models/model.ts'
 import { addTo } from '../sorted.ts'
-import { type Access, sourcesOf } from './register-access.ts'
+import { type RegisterAccess, valueSourcesOf } from './register-access.ts'
 
 /** Values are numbered from 1, and 0 stands for all that nobody asks for. */
 interface Move {
@@ -25,10 +25,13 @@ interface Move {
 const none = -1
 
 /** A state is `value + readsLeft * valueCount`, where `value` is the number of the register's value. */
-export function registerProblem(accesses: readonly Access[], initial: ValueKey): Problem<number, Move> {
-  const sources = sourcesOf(accesses, initial)
+export function registerProblem(
+  accesses: readonly RegisterAccess[],
+  initial: ValueKey,
+): ModelProblem<number, Move> {
+  const sources = valueSourcesOf(accesses, initial)
   const returnOf = deadlinesOf(accesses, sources)
-  const isCounted = (access: Access): boolean =>
+  const isCounted = (access: RegisterAccess): boolean =>
     access.reads !== undefined && returnOf(access) < Infinity && sources.get(access.reads) !== 'several'
   const numbers = new Map<ValueKey | undefined, number>()
   const readCounts = new Map<ValueKey | undefined, number>()
@@ -43,7 +46,7 @@ export function registerProblem(accesses: readonly Access[], initial: ValueKey):
   }
   const base = numbers.size + 1
   const stateOf = (value: ValueKey): number => (numbers.get(value) ?? 0) + base * (readCounts.get(value) ?? 0)
-  const usefulUntilMs = ({ reads }: Access): number => {
+  const usefulUntilMs = ({ reads }: RegisterAccess): number => {
     if (reads !== undefined) return lastFailuresMs.get(reads) ?? -Infinity
     return lastFailuresMs.size > 0 ? Infinity : -Infinity
   }
@@ -79,10 +82,10 @@ export function registerProblem(accesses: readonly Access[], initial: ValueKey):
 
 /** The time by which each operation has taken effect. It is never before the operation's call. */
 function deadlinesOf(
-  accesses: readonly Access[],
-  sources: ReturnType<typeof sourcesOf>,
-): (access: Access) => number {
-  const deadlinesMs = new Map<Access, number>()
+  accesses: readonly RegisterAccess[],
+  sources: ReturnType<typeof valueSourcesOf>,
+): (access: RegisterAccess) => number {
+  const deadlinesMs = new Map<RegisterAccess, number>()
   for (const { reads, returnMs } of accesses.filter(isCompleted).sort(byReturn)) {
     let write = sources.get(reads)
     while (typeof write === 'object' && !deadlinesMs.has(write) && returnMs < write.returnMs) {
@@ -98,9 +101,9 @@ function deadlinesOf(
  */
 export function productOf(
   operations: readonly Timed[],
-  registers: readonly Problem<number, Move>[],
-): Problem<readonly number[], readonly (readonly [register: number, move: Move])[]> {
-  const parts = new Map<number, (readonly [number, Problem<number, Move>['operations'][number]])[]>()
+  registers: readonly ModelProblem<number, Move>[],
+): ModelProblem<readonly number[], readonly (readonly [register: number, move: Move])[]> {
+  const parts = new Map<number, (readonly [number, ModelProblem<number, Move>['operations'][number]])[]>()
   for (const [at, register] of registers.entries())
     for (const part of register.operations) addTo(parts, part.id, [at, part] as const)
   return {

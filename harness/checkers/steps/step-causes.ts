@@ -6,9 +6,9 @@
  */
 import { isAppliedBy } from '../../../lib/faults/fault.ts'
 import type { ContainerStop, PodLife, StepCause } from '../../../lib/trace/step-chart.ts'
-import type { Span } from '../../../lib/trace/trace.ts'
-import { clipped, counted, duration, listed } from '../../../lib/trace/wording.ts'
-import type { Attempt } from '../application-record.ts'
+import type { TimeSpan } from '../../../lib/trace/trace.ts'
+import { clipped, counted, describeDuration, listed } from '../../../lib/trace/wording.ts'
+import type { CallAttempt } from '../application-record.ts'
 import { keptConnectionClients, type StepsRecord } from './step-record.ts'
 import type { StepResult } from './step-results.ts'
 
@@ -24,7 +24,7 @@ interface Evidence extends StepResult {
   /** The pods whose deletion began in the step. */
   readonly stopped: readonly PodLife[]
   /** Takes the failed requests that `matches`, so that no later rule explains them. */
-  take(matches: (failure: Attempt) => boolean): readonly Attempt[]
+  take(matches: (failure: CallAttempt) => boolean): readonly CallAttempt[]
 }
 
 /** The rules about requests come in the order of how much their evidence proves. */
@@ -144,7 +144,7 @@ function killedContainer({ stopped, take }: Evidence): StepCause | undefined {
   if (slow[0])
     return {
       name: 'hook-too-long',
-      evidence: `The preStop hook of ${namesOf(slow)} used up the grace period of ${duration(slow[0].graceMs)}.`,
+      evidence: `The preStop hook of ${namesOf(slow)} used up the grace period of ${describeDuration(slow[0].graceMs)}.`,
       remedy: 'Shorten the hook, or raise terminationGracePeriodSeconds.',
     }
   const isKilled = ({ killedMs }: ContainerStop): boolean => killedMs !== undefined
@@ -159,7 +159,7 @@ function killedContainer({ stopped, take }: Evidence): StepCause | undefined {
   const harm = cut.length > 0 ? `, which cut ${counted(cut.length, 'request')}` : ''
   return {
     name: 'sigterm-ignored',
-    evidence: `In ${namesOf(pods)}, ${listed(killed.map(({ name }) => name))} did not exit after ${killed[0]?.signal ?? 'SIGTERM'}, and got SIGKILL at the end of the grace period of ${duration(pods[0].graceMs)}${harm}.`,
+    evidence: `In ${namesOf(pods)}, ${listed(killed.map(({ name }) => name))} did not exit after ${killed[0]?.signal ?? 'SIGTERM'}, and got SIGKILL at the end of the grace period of ${describeDuration(pods[0].graceMs)}${harm}.`,
     remedy:
       'A shell that is process 1 passes no signal on: start the program with exec. Otherwise handle the signal in the program.',
   }
@@ -178,7 +178,7 @@ function missingHandover({ stopped, result, record, take }: Evidence): StepCause
     const vacantMs = Math.min(...successors.map(({ startMs }) => startMs)) - signalMs
     if (!wasPrimary || !(vacantMs > roleDelayMs)) continue
     take(() => true)
-    const end = Number.isFinite(vacantMs) ? `${duration(vacantMs)} later` : 'never'
+    const end = Number.isFinite(vacantMs) ? `${describeDuration(vacantMs)} later` : 'never'
     return {
       name: 'no-handover',
       evidence: `${pod.name} was still the primary when it was told to stop, and the next primary appeared ${end}.`,
@@ -198,12 +198,12 @@ function noReadyEndpoint(evidence: Evidence): StepCause | undefined {
     const gap = longestGapOf(record.pods, service, step)
     if (gap === undefined) continue
     const endMs = gap.endMs + record.endpointLagMs + delayMs
-    const isInGap = ({ callMs }: Attempt): boolean =>
+    const isInGap = ({ callMs }: CallAttempt): boolean =>
       gap.startMs + record.endpointLagMs <= callMs && callMs <= endMs
     if (take(isInGap).length === 0) continue
     return {
       name: 'no-ready-endpoint',
-      evidence: `The Service ${service} had no ready pod for ${duration(gap.endMs - gap.startMs)}.`,
+      evidence: `The Service ${service} had no ready pod for ${describeDuration(gap.endMs - gap.startMs)}.`,
       remedy:
         remediesOfGap[step.kinds[0] ?? ''] ??
         'Run at least two replicas, or roll out with maxUnavailable: 0 and maxSurge: 1.',
@@ -218,7 +218,7 @@ const remediesOfGap: Readonly<Record<string, string>> = {
   delete: 'Run at least two replicas.',
 }
 
-function longestGapOf(pods: readonly PodLife[], service: string, step: Span): Span | undefined {
+function longestGapOf(pods: readonly PodLife[], service: string, step: TimeSpan): TimeSpan | undefined {
   const spans = pods.flatMap(({ endpoints }) => endpoints).filter((span) => span.service === service)
   const gaps = spans
     .map(({ endMs = Infinity }) => endMs)
@@ -242,7 +242,7 @@ function requestsAfterSignal({ stopped, record, take }: Evidence): StepCause | u
       return { pod, startMs, endMs: removedMs + record.endpointLagMs }
     })
     .filter(({ startMs, endMs }) => startMs < endMs + delayMs)
-  const isIn = (span: Span, { callMs }: Attempt): boolean =>
+  const isIn = (span: TimeSpan, { callMs }: CallAttempt): boolean =>
     span.startMs - delayMs <= callMs && callMs <= span.endMs + delayMs
   const failures = take((failure) => windows.some((window) => isIn(window, failure)))
   if (failures.length === 0) return undefined
@@ -290,7 +290,7 @@ function readyTooEarly({ record, step, failures, take }: Evidence): StepCause | 
 }
 
 function cutConnections({ stopped, take }: Evidence): StepCause | undefined {
-  const isCutBy = ({ containers, goneMs = Infinity }: PodLife, failure: Attempt): boolean =>
+  const isCutBy = ({ containers, goneMs = Infinity }: PodLife, failure: CallAttempt): boolean =>
     isKept(failure) &&
     containers.some(
       ({ signalMs = Infinity, exitMs = goneMs }) =>
@@ -307,7 +307,7 @@ function cutConnections({ stopped, take }: Evidence): StepCause | undefined {
   }
 }
 
-function isKept({ client }: Attempt): boolean {
+function isKept({ client }: CallAttempt): boolean {
   return keptConnectionClients.some((name) => name === client)
 }
 

@@ -1,7 +1,7 @@
 /** What a test in steps has observed. It is saved with the run. All times are on the history's clock. */
 import type { FaultKind } from '../../../lib/faults/fault.ts'
 import type { PodLife } from '../../../lib/trace/step-chart.ts'
-import type { Span } from '../../../lib/trace/trace.ts'
+import type { TimeSpan } from '../../../lib/trace/trace.ts'
 
 /** The most that a step may cost. `any` is no limit. */
 export interface StepLimits {
@@ -24,12 +24,12 @@ export interface StepsRecord {
   readonly steps: readonly StepRecord[]
   readonly pods: readonly PodLife[]
   /** The periods in which a process of the test, the cluster or a pod got almost no CPU. */
-  readonly starved: readonly Span[]
+  readonly starved: readonly TimeSpan[]
   /** The steps that were left out, in sentences. */
   readonly notes: readonly string[]
 }
 
-export interface StepRecord extends Span {
+export interface StepRecord extends TimeSpan {
   /** Such as `delete primary (db-0)`. */
   readonly label: string
   /** Empty for the period without any step. */

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { PodLife } from '../../../lib/trace/step-chart.ts'
-import type { Attempt } from '../application-record.ts'
+import type { CallAttempt } from '../application-record.ts'
 import { verdictOf } from '../verdict.ts'
 import { causesOf } from './step-causes.ts'
 import type { StepLimits, StepRecord, StepsRecord } from './step-record.ts'
@@ -33,7 +33,7 @@ function recordOf(step: Partial<StepRecord> = {}, rest: Partial<StepsRecord> = {
 }
 
 /** A request every 100 ms. Those within `failing` fail. */
-function requests(failing: readonly [number, number] = [0, 0], client = 'new connections'): Attempt[] {
+function requests(failing: readonly [number, number] = [0, 0], client = 'new connections'): CallAttempt[] {
   return Array.from({ length: 630 }, (_, index) => {
     const callMs = 100 * index
     const isFailed = failing[0] <= callMs && callMs < failing[1]
@@ -47,7 +47,11 @@ function requests(failing: readonly [number, number] = [0, 0], client = 'new con
 const lossViolation = { checker: 'lost-writes', message: 'lost', atMs: 5_000, operations: [] }
 const lostWrite: LostWrite = { value: '7', client: 'client', acknowledgedMs: 1_000 }
 
-function judge(record: StepsRecord, attempts: readonly Attempt[], lost: readonly LostWrite[] = []): string {
+function judge(
+  record: StepsRecord,
+  attempts: readonly CallAttempt[],
+  lost: readonly LostWrite[] = [],
+): string {
   const ofData = verdictOf(lost.length > 0 ? [lossViolation] : [])
   const { result, violations } = withStepResults(ofData, stepResultsOf(record, attempts, lost))
   return [result, ...violations.map(({ checker }) => checker)].join(' ')

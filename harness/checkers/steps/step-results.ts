@@ -12,9 +12,9 @@
  * Starvation spoils a pass too, because it slows a pod's exit and so hides races. A limit that is exceeded in
  * the period without any step shows that the test cannot judge the steps, and is no violation.
  */
-import type { Span } from '../../../lib/trace/trace.ts'
-import { counted, duration, patternOf } from '../../../lib/trace/wording.ts'
-import type { Attempt } from '../application-record.ts'
+import type { TimeSpan } from '../../../lib/trace/trace.ts'
+import { counted, describeDuration, patternOf } from '../../../lib/trace/wording.ts'
+import type { CallAttempt } from '../application-record.ts'
 import type { Verdict } from '../verdict.ts'
 import type { StepRecord, StepsRecord } from './step-record.ts'
 
@@ -35,7 +35,7 @@ export interface StepResult {
   readonly step: StepRecord
   readonly result: Verdict['result']
   readonly requestCount: number
-  readonly failures: readonly Attempt[]
+  readonly failures: readonly CallAttempt[]
   readonly lost: readonly LostWrite[]
   readonly outageMs: number
   readonly starvedMs: number
@@ -56,7 +56,7 @@ const aftermathMs = 30_000
 
 export function stepResultsOf(
   record: StepsRecord,
-  attempts: readonly Attempt[],
+  attempts: readonly CallAttempt[],
   lost: readonly LostWrite[],
 ): readonly StepResult[] {
   const { steps } = record
@@ -80,7 +80,7 @@ export function stepResultsOf(
 }
 
 /** Such as `ECONNREFUSED (12×), timed out (1×)`, the commonest first. */
-export function describeErrors(failures: readonly Attempt[]): string {
+export function describeErrors(failures: readonly CallAttempt[]): string {
   const errors = new Map<string, { readonly text: string; readonly count: number }>()
   for (const { error = '' } of failures)
     errors.set(patternOf(error), { text: error, count: (errors.get(patternOf(error))?.count ?? 0) + 1 })
@@ -89,10 +89,10 @@ export function describeErrors(failures: readonly Attempt[]): string {
 }
 
 interface StepFacts {
-  readonly requests: readonly Attempt[]
-  readonly outages: readonly Span[]
+  readonly requests: readonly CallAttempt[]
+  readonly outages: readonly TimeSpan[]
   readonly lost: readonly LostWrite[]
-  readonly starved: readonly Span[]
+  readonly starved: readonly TimeSpan[]
 }
 
 function resultOf(step: StepRecord, facts: StepFacts): StepResult {
@@ -115,7 +115,7 @@ function resultOf(step: StepRecord, facts: StepFacts): StepResult {
   })
   const problems = problemsOf(step, { ...facts, starved: [] })
   const seen = problems.map(({ message }) => message).join('; ')
-  const starvation = `the machine was starved of CPU for ${duration(sum(starved.map(lengthMs)))}, so time cannot be judged${seen && ` (${seen})`}`
+  const starvation = `the machine was starved of CPU for ${describeDuration(sum(starved.map(lengthMs)))}, so time cannot be judged${seen && ` (${seen})`}`
   const isSevere =
     starvedMs >= Math.max(stallMsMax, starvedShareMax * lengthMs(step)) ||
     starved.some((span) => lengthMs(span) >= stallMsMax)
@@ -139,7 +139,7 @@ function problemsOf(
     .filter(
       ({ callMs, returnMs }) => !starved.some((span) => span.startMs <= returnMs && callMs <= span.endMs),
     )
-  const netMs = (outage: Span): number =>
+  const netMs = (outage: TimeSpan): number =>
     lengthMs(outage) - sum(starved.map((span) => overlapMs(span, outage)))
   const [outage] = outages.toSorted((a, b) => netMs(b) - netMs(a))
   const problems: StepProblem[] = []
@@ -152,13 +152,13 @@ function problemsOf(
     problems.push({ checker: 'failed-requests', message, atMs: failures[0].returnMs })
   }
   if (outage && exceeds(netMs(outage), limits.outageMs)) {
-    const message = `a client had no success for ${duration(lengthMs(outage))}, and the limit is ${duration(Number(limits.outageMs))}`
+    const message = `a client had no success for ${describeDuration(lengthMs(outage))}, and the limit is ${describeDuration(Number(limits.outageMs))}`
     problems.push({ checker: 'outage', message, atMs: outage.startMs })
   }
   if (stuck !== undefined)
     problems.push({
       checker: 'stuck-step',
-      message: `not finished after ${duration(tookMs)}: ${stuck}`,
+      message: `not finished after ${describeDuration(tookMs)}: ${stuck}`,
       atMs: startMs + tookMs,
     })
   return problems
@@ -166,9 +166,9 @@ function problemsOf(
 
 /** The times between two successes of a client that have a failure in between. */
 function outagesOf(
-  attempts: readonly Attempt[],
+  attempts: readonly CallAttempt[],
   isOneClient: boolean,
-): readonly (Span & { readonly firstFailureMs: number })[] {
+): readonly (TimeSpan & { readonly firstFailureMs: number })[] {
   const outages: { readonly startMs: number; endMs: number; readonly firstFailureMs: number }[] = []
   const states = new Map<string, { readonly successMs: number; readonly outage?: (typeof outages)[number] }>()
   for (const { client, outcome, callMs, returnMs } of attempts
@@ -188,14 +188,14 @@ function outagesOf(
   return outages
 }
 
-function isFinished({ outcome, error }: Attempt): boolean {
+function isFinished({ outcome, error }: CallAttempt): boolean {
   return outcome === 'acknowledged' || error !== undefined
 }
 
 /** Joins the spans of consecutive samples. */
-function merged(spans: readonly Span[]): readonly Span[] {
+function merged(spans: readonly TimeSpan[]): readonly TimeSpan[] {
   const gapMsMax = 100
-  const joined: Span[] = []
+  const joined: TimeSpan[] = []
   for (const span of spans.toSorted((a, b) => a.startMs - b.startMs)) {
     const last = joined.at(-1)
     if (last && span.startMs <= last.endMs + gapMsMax)
@@ -205,11 +205,11 @@ function merged(spans: readonly Span[]): readonly Span[] {
   return joined
 }
 
-export function overlapMs(one: Span, other: Span): number {
+export function overlapMs(one: TimeSpan, other: TimeSpan): number {
   return Math.max(0, Math.min(one.endMs, other.endMs) - Math.max(one.startMs, other.startMs))
 }
 
-function lengthMs({ startMs, endMs }: Span): number {
+function lengthMs({ startMs, endMs }: TimeSpan): number {
   return endMs - startMs
 }
 

@@ -1,5 +1,5 @@
 /** Adds the results of a test's steps to the verdict on its data. Pure. */
-import { isOk, mayWrite, type Operation } from '../../history/history.ts'
+import { isOk, mayWrite, type HistoryOperation } from '../../history/history.ts'
 import type { ApplicationRecord } from '../application-record.ts'
 import { checkLostWrites } from '../lost-writes.ts'
 import { type Verdict, verdictOf, type Violation } from '../verdict.ts'
@@ -7,7 +7,7 @@ import { type LostWrite, type StepResult, stepResultsOf } from './step-results.t
 
 /** Empty for a run that has no steps. */
 export function resultsOfSteps(
-  operations: readonly Operation[],
+  operations: readonly HistoryOperation[],
   { steps, attempts }: ApplicationRecord,
 ): readonly StepResult[] {
   return steps ? stepResultsOf(steps, attempts, lostWritesOf(operations)) : []
@@ -60,7 +60,7 @@ export function withStepResults(verdict: Verdict, results: readonly StepResult[]
   )
 }
 
-function lostWritesOf(operations: readonly Operation[]): readonly LostWrite[] {
+function lostWritesOf(operations: readonly HistoryOperation[]): readonly LostWrite[] {
   const ids = new Set(checkLostWrites(operations).violations.flatMap((violation) => violation.operations))
   return operations
     .filter(isOk)

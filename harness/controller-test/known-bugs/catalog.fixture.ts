@@ -1,7 +1,7 @@
 /** The published bugs on which docs/guides/test-controller.md measures the search, by class. */
 import { resources } from '../../../cli/exports/index.ts'
 import type { KnownBug } from './known-bug.fixture.ts'
-import type { Pass } from './operator.fixture.ts'
+import type { ReconcilePass } from './operator.fixture.ts'
 
 const { configMaps, pods, secrets, services, statefulSets } = resources
 const { persistentVolumeClaims: claims, podDisruptionBudgets: budgets } = resources
@@ -337,20 +337,27 @@ const wrongReconciliations: readonly KnownBug[] = [
 export const knownBugs = [...intermediateStates, ...staleStates, ...unobservedStates, ...wrongReconciliations]
 
 /** Deletes surplus claims once the Database's own status shows that a scale-down has finished. */
-async function scaleByStatus(pass: Pass, deletion?: { isByName: boolean }): Promise<void> {
+async function scaleByStatus(pass: ReconcilePass, deletion?: { isByName: boolean }): Promise<void> {
   if (pass.status.readyReplicas === pass.spec.replicas)
     for (const claim of pass.claimsBeyond(pass.spec.replicas)) await pass.remove(claims, claim, deletion)
   await pass.ensureSet()
   await pass.setStatus({ readyReplicas: pass.get(statefulSets)?.status?.readyReplicas ?? 0 })
 }
 
-async function removeClaimsOfTerminatingPods(pass: Pass, deletion?: { isByName: boolean }): Promise<void> {
+async function removeClaimsOfTerminatingPods(
+  pass: ReconcilePass,
+  deletion?: { isByName: boolean },
+): Promise<void> {
   for (const claim of pass.claimsBeyond(pass.spec.replicas))
     if (pass.get(pods, claim.metadata.name?.replace('data-', ''))?.metadata.deletionTimestamp)
       await pass.remove(claims, claim, deletion)
 }
 
-async function ensureService(pass: Pass, field: 'labels' | 'annotations', wanted: object): Promise<void> {
+async function ensureService(
+  pass: ReconcilePass,
+  field: 'labels' | 'annotations',
+  wanted: object,
+): Promise<void> {
   const found = pass.get(services)
   if (found === undefined) return pass.ensure(services, 'db', service, { [field]: wanted })
   const cleared = Object.fromEntries(Object.keys(found.metadata[field] ?? {}).map((key) => [key, null]))

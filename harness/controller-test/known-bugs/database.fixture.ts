@@ -3,7 +3,7 @@ import type { ApiObject, Resource } from '../../../cli/exports/index.ts'
 
 type Labels = Readonly<Record<string, string>>
 
-export interface Database extends ApiObject {
+export interface DatabaseObject extends ApiObject {
   readonly spec: {
     readonly replicas: number
     readonly image: string
@@ -19,7 +19,7 @@ export interface Database extends ApiObject {
   readonly status?: Readonly<Record<string, string | number>>
 }
 
-export const databases: Resource<Database> = {
+export const databases: Resource<DatabaseObject> = {
   group: 'example.com',
   version: 'v1',
   kind: 'Database',
@@ -27,7 +27,7 @@ export const databases: Resource<Database> = {
   namespaced: true,
 }
 
-export function databaseOf(spec: Partial<Database['spec']>, namespace = 'default'): Database {
+export function databaseOf(spec: Partial<DatabaseObject['spec']>, namespace = 'default'): DatabaseObject {
   return {
     apiVersion: 'example.com/v1',
     kind: 'Database',

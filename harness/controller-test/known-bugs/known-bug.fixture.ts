@@ -4,10 +4,10 @@
  * twin.
  */
 import type { ControllerTestOptions, SampleTestOptions, ScenarioStep } from '../types.ts'
-import { type Database, databaseDefinition, databaseOf, databases } from './database.fixture.ts'
-import { type Kind, type Reconcile, runOperator } from './operator.fixture.ts'
+import { type DatabaseObject, databaseDefinition, databaseOf, databases } from './database.fixture.ts'
+import { type OperatorResource, type Reconcile, runOperator } from './operator.fixture.ts'
 
-type Spec = Partial<Database['spec']>
+type Spec = Partial<DatabaseObject['spec']>
 
 export interface KnownBug {
   /** The published report: a GitHub issue or a Jira key. */
@@ -19,7 +19,7 @@ export interface KnownBug {
   readonly problem: string
   /** A perturbation that shows the bug, `none` if it needs no fault, or `missed` if the search fails. */
   readonly fault: string
-  readonly watches: readonly Kind[]
+  readonly watches: readonly OperatorResource[]
   readonly reconcile: Reconcile
 }
 
@@ -28,11 +28,11 @@ export function searchOptionsOf(bug: KnownBug, hasBug: boolean): ControllerTestO
   return {
     controller: (context) => runOperator(context, bug.watches, (pass) => bug.reconcile(pass, hasBug)),
     manifests: [databaseDefinition],
-    ...(bug.fault === 'none' ? { samples: [databaseOf(bug.steps[0])] } : { scenario: scenarioOf(bug) }),
+    ...(bug.fault === 'none' ? { samples: [databaseOf(bug.steps[0])] } : { scenario: knownBugScenario(bug) }),
   }
 }
 
-export function scenarioOf(
+export function knownBugScenario(
   { steps }: Pick<KnownBug, 'steps'>,
   namespace = 'default',
 ): readonly ScenarioStep[] {

@@ -6,13 +6,13 @@ import t from 'tap'
 import { controllerCatalog } from '../../../controllers/index.ts'
 import { defined } from '../../../lib/platform/assert.ts'
 import { snapshotsOf } from '../baseline.ts'
-import { configOf, withStartup } from '../config.ts'
+import { testConfigOf, withStartup } from '../config.ts'
 import { planPerturbations } from '../perturbation.ts'
 import { problemTitle } from '../report-text.ts'
-import type { Oracle, TrialResult } from '../trial.ts'
-import { verdictOf } from '../verdict.ts'
+import type { TrialOracle, TrialResult } from '../trial.ts'
+import { trialVerdictOf } from '../verdict.ts'
 import { knownBugs } from './catalog.fixture.ts'
-import { type KnownBug, scenarioOf, searchOptionsOf } from './known-bug.fixture.ts'
+import { type KnownBug, knownBugScenario, searchOptionsOf } from './known-bug.fixture.ts'
 import { runOperator } from './operator.fixture.ts'
 import { runTogether, type Tenant } from './tenants.fixture.ts'
 
@@ -34,7 +34,7 @@ function tenantOf(bug: KnownBug, hasBug: boolean): Tenant {
     namespace,
     controller: (context) =>
       runOperator(context, bug.watches, (pass) => bug.reconcile(pass, hasBug), namespace),
-    steps: withStartup(scenarioOf(bug, namespace)),
+    steps: withStartup(knownBugScenario(bug, namespace)),
     plan: {},
   }
 }
@@ -47,9 +47,9 @@ function referenceOf(bug: KnownBug): Tenant {
 
 function planOf({ fault, steps }: KnownBug, reference: TrialResult): Tenant['plan'] {
   const isAcrossPaths = fault === 'none'
-  const oracle = (step: number): Oracle => ({
+  const oracle = (step: number): TrialOracle => ({
     compare: (state) =>
-      verdictOf({ references: snapshotsOf([reference], step), isAcrossPaths }, state).problems,
+      trialVerdictOf({ references: snapshotsOf([reference], step), isAcrossPaths }, state).problems,
     withoutKnown: (problems) => problems,
     watched: reference.steps[step]?.watched ?? new Set(),
   })
@@ -58,7 +58,7 @@ function planOf({ fault, steps }: KnownBug, reference: TrialResult): Tenant['pla
 }
 
 t.test('published bugs are found, and their twins pass', { timeout }, async (t) => {
-  const config = await configOf({
+  const config = await testConfigOf({
     ...searchOptionsOf(defined(bugs[0], 'a bug'), false),
     disableControllers: controllerCatalog.map(({ name }) => name).filter((name) => !needed.test(name)),
     settleMs: 1000,

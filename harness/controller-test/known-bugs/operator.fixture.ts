@@ -8,10 +8,10 @@ import {
   type Resource,
   resources,
 } from '../../../cli/exports/index.ts'
-import { type Database, databases } from './database.fixture.ts'
+import { type DatabaseObject, databases } from './database.fixture.ts'
 
-export type Kind = Resource<ApiObject>
-export type Reconcile = (pass: Pass, hasBug: boolean) => Promise<unknown>
+export type OperatorResource = Resource<ApiObject>
+export type Reconcile = (pass: ReconcilePass, hasBug: boolean) => Promise<unknown>
 
 const { statefulSets, persistentVolumeClaims: claims, pods } = resources
 const labels = { app: 'db' }
@@ -19,18 +19,18 @@ const labels = { app: 'db' }
 /** Reconciles after every event. An API error is retried, and any other error ends the process. */
 export async function runOperator(
   context: ControllerContext,
-  watches: readonly Kind[],
-  reconcile: (pass: Pass) => Promise<unknown>,
+  watches: readonly OperatorResource[],
+  reconcile: (pass: ReconcilePass) => Promise<unknown>,
   namespace = 'default',
 ): Promise<never> {
-  const caches = new Map<Kind, Informer<ApiObject>>()
+  const caches = new Map<OperatorResource, Informer<ApiObject>>()
   for (const kind of [databases, ...watches])
     caches.set(kind, await context.informer<ApiObject>(kind, { namespace }))
   return new Promise((_, exit) => {
     const queue = context.workQueue(async () => {
       const database = caches.get(databases)?.get(namespace, 'db')
       try {
-        if (database) await reconcile(new Pass(context, caches, trusted(database)))
+        if (database) await reconcile(new ReconcilePass(context, caches, trusted(database)))
       } catch (error) {
         if (error instanceof ApiError) throw error
         exit(error)
@@ -42,26 +42,26 @@ export async function runOperator(
 }
 
 /** One reconciliation. */
-export class Pass {
-  database: Database
+export class ReconcilePass {
+  database: DatabaseObject
   readonly #client: ControllerContext['client']
-  readonly #caches: ReadonlyMap<Kind, Informer<ApiObject>>
+  readonly #caches: ReadonlyMap<OperatorResource, Informer<ApiObject>>
 
   constructor(
     { client }: ControllerContext,
-    caches: ReadonlyMap<Kind, Informer<ApiObject>>,
-    database: Database,
+    caches: ReadonlyMap<OperatorResource, Informer<ApiObject>>,
+    database: DatabaseObject,
   ) {
     this.database = database
     this.#client = client
     this.#caches = caches
   }
 
-  get spec(): Database['spec'] {
+  get spec(): DatabaseObject['spec'] {
     return this.database.spec
   }
 
-  get status(): NonNullable<Database['status']> {
+  get status(): NonNullable<DatabaseObject['status']> {
     return this.database.status ?? {}
   }
 
@@ -78,12 +78,17 @@ export class Pass {
   }
 
   /** Reads from the server instead of the cache. */
-  read(kind: Kind, name: string): Promise<ApiObject | undefined> {
+  read(kind: OperatorResource, name: string): Promise<ApiObject | undefined> {
     return this.#api(kind).get(name).catch(ignoring(404))
   }
 
   /** Creates the object unless it is cached, or the Database has changed in the meantime. */
-  async ensure(kind: Kind, name: string, fields: object = {}, metadata: object = {}): Promise<void> {
+  async ensure(
+    kind: OperatorResource,
+    name: string,
+    fields: object = {},
+    metadata: object = {},
+  ): Promise<void> {
     if (this.get(kind, name) || !(await this.#isCurrent())) return
     const {
       apiVersion,
@@ -97,7 +102,7 @@ export class Pass {
 
   /** Fails with a conflict if `object` is outdated. */
   update(
-    kind: Kind,
+    kind: OperatorResource,
     { metadata: { name = '', resourceVersion } }: ApiObject,
     fields: Readonly<Record<string, object>>,
   ): Promise<ApiObject> {
@@ -105,13 +110,17 @@ export class Pass {
     return this.#api(kind).patch(name, patch, { type: 'merge', subresource: fields.status && 'status' })
   }
 
-  async setStatus(status: Pass['status']): Promise<void> {
+  async setStatus(status: ReconcilePass['status']): Promise<void> {
     if (Object.entries(status).every(([key, value]) => this.status[key] === value)) return
     this.database = trusted(await this.update(databases, this.database, { status }))
   }
 
   /** With `isByName`, it deletes whichever object has that name now. */
-  async remove(kind: Kind, object: ApiObject | undefined, { isByName = false } = {}): Promise<void> {
+  async remove(
+    kind: OperatorResource,
+    object: ApiObject | undefined,
+    { isByName = false } = {},
+  ): Promise<void> {
     if (object === undefined || object.metadata.deletionTimestamp) return
     if (!isByName && !(await this.#isCurrent())) return
     const { name = '', uid } = object.metadata
@@ -179,7 +188,7 @@ export class Pass {
     return uid === this.database.metadata.uid && generation === this.database.metadata.generation
   }
 
-  #api(kind: Kind) {
+  #api(kind: OperatorResource) {
     return this.#client.resource(kind, this.database.metadata.namespace)
   }
 }

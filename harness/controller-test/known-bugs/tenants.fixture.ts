@@ -5,11 +5,11 @@
 import { openConnection } from '../../../cluster/library/clients/connection.ts'
 import { ManagedController } from '../../../cluster/library/clients/managed-controller.ts'
 import { StateObserver } from '../../../cluster/library/clients/state-observer.ts'
-import { openCluster } from '../../../cluster/library/start-cluster.ts'
+import { openLibraryCluster } from '../../../cluster/library/start-cluster.ts'
 import type { Config } from '../config.ts'
 import type { MonitorParts } from '../monitor.ts'
 import { Normalizer } from '../snapshot.ts'
-import { Trial, type TrialPlan, type TrialResult } from '../trial.ts'
+import { ControllerTrial, type TrialPlan, type TrialResult } from '../trial.ts'
 
 export interface Tenant extends Pick<Config, 'controller' | 'steps'> {
   readonly namespace: string
@@ -25,7 +25,7 @@ export async function runTogether(
     kind: 'Namespace',
     metadata: { name: namespace },
   }))
-  const { cluster, backend } = await openCluster({
+  const { cluster, backend } = await openLibraryCluster({
     ...config.cluster,
     manifests: [...namespaces, ...config.manifests],
   })
@@ -59,7 +59,7 @@ export async function runTogether(
       isServing: async () => true,
       sleep: (durationMs) => backend.sleep(durationMs).then(() => durationMs),
     }
-    const trial = new Trial({ ...config, ...own }, { ...plan, seed: 1 }, parts)
+    const trial = new ControllerTrial({ ...config, ...own }, { ...plan, seed: 1 }, parts)
     return trial.run(cluster, async () => {}).finally(() => controller.stop())
   }
   try {

@@ -3,8 +3,8 @@ import { deepClone, trusted, valueAt } from '../../../lib/api/meta/json.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { createCa, issueCertificate } from '../../../lib/platform/node/certificates.ts'
 import type { NamedObject } from '../../../cluster/library/manifests.ts'
-import { callTargetsOf, type Route, routeOf } from './webhooks.ts'
-import type { Workload } from './workload.ts'
+import { callTargetsOf, type WebhookRoute, webhookRouteOf } from './webhooks.ts'
+import type { ProjectWorkload } from './workload.ts'
 
 export interface Certified {
   /** The given objects with their `caBundle`s, and the new Secrets. */
@@ -18,9 +18,9 @@ const placeholderBundle = 'Cg=='
 
 /** A Secret that the manifests contain is left alone: it has a certificate, or the controller adds one. */
 export async function certify(
-  workload: Workload,
+  workload: ProjectWorkload,
   objects: readonly NamedObject[],
-  routes: readonly Route[],
+  routes: readonly WebhookRoute[],
 ): Promise<Certified> {
   const requests = objects.filter(
     ({ apiVersion, kind }) => kind === 'Certificate' && apiVersion.startsWith('cert-manager.io/'),
@@ -43,7 +43,7 @@ export async function certify(
   const requested = requests.map((request) =>
     secret(valueAt(request, ['spec', 'secretName']), request.metadata.namespace, files),
   )
-  const isServing = objects.flatMap(callTargetsOf).some((target) => routeOf(target, routes))
+  const isServing = objects.flatMap(callTargetsOf).some((target) => webhookRouteOf(target, routes))
   // kube-webhook-certgen, which many charts run as a hook, uses the short keys.
   const withShortKeys = { ...files, ca: ca.certificate, cert: certificate, key: privateKey }
   const mounted = (isServing ? certificateVolumes(workload) : [])
@@ -53,14 +53,14 @@ export async function certify(
   const injected = objects.map(deepClone)
   for (const target of injected.flatMap(callTargetsOf)) {
     const isOpen = issued.length > 0 || !target.caBundle || target.caBundle === placeholderBundle
-    if (isOpen && routeOf(target, routes) && !target.insecureSkipTLSVerify)
+    if (isOpen && webhookRouteOf(target, routes) && !target.insecureSkipTLSVerify)
       target.caBundle = btoa(ca.certificate)
   }
   return { objects: [...issued, ...injected], files }
 }
 
 /** The names of mounted Secrets that appear to hold a serving certificate. */
-function certificateVolumes({ template, container }: Workload): readonly string[] {
+function certificateVolumes({ template, container }: ProjectWorkload): readonly string[] {
   return (container.volumeMounts ?? [])
     .map(({ name, mountPath }) => {
       const secretName = template.spec?.volumes?.find((volume) => volume.name === name)?.secret?.secretName

@@ -8,7 +8,7 @@ import { removeTree } from '../../../lib/platform/node/remove-tree.ts'
 import type { MountPoint } from '../sandbox/root-script.ts'
 import type { Project } from './project.ts'
 
-export interface Mount extends MountPoint {
+export interface ProjectMount extends MountPoint {
   /** Contents by path within the mount. The path is empty if the mount is a file. */
   files(sources: MountSources): Readonly<Record<string, string | Uint8Array>>
 }
@@ -26,9 +26,9 @@ export function mountsOf({
   workload: { template, container },
   webhookPorts,
   certificateFiles,
-}: Project): Mount[] {
+}: Project): ProjectMount[] {
   const mounts = (container.volumeMounts ?? [])
-    .map(({ name, mountPath, subPath }): Mount | undefined => {
+    .map(({ name, mountPath, subPath }): ProjectMount | undefined => {
       const volume = template.spec?.volumes?.find((one) => one.name === name)
       const path = normalize(`/${mountPath}/.`)
       if (volume?.configMap || volume?.secret || volume?.projected || volume?.downwardAPI)
@@ -39,7 +39,7 @@ export function mountsOf({
         : { path, isFile: false, files: () => ({}) }
     })
     .filter(isDefined)
-  const defaults: Mount[] = [{ path: accountPath, isFile: false, files: ({ account }) => account }]
+  const defaults: ProjectMount[] = [{ path: accountPath, isFile: false, files: ({ account }) => account }]
   // A controller may write its own certificates there, which parallel runs must not share.
   const hasUserFiles = existsSync(certificatePath) && readdirSync(certificatePath).length > 0
   if (webhookPorts.length > 0 || !hasUserFiles)
@@ -55,7 +55,7 @@ function filesOf(volume: Volume, sources: MountSources, subPath = ''): Record<st
 }
 
 /** Empties the mounted directories. They stay in place, because a bind mount follows the inode. */
-export function clearMounts(root: string, mounts: readonly Mount[]): void {
+export function clearMounts(root: string, mounts: readonly ProjectMount[]): void {
   for (const { path } of mounts.filter(({ isFile }) => !isFile))
     for (const name of readdirSync(join(root, path))) {
       const holdsMount = mounts.some((other) => `${other.path}/`.startsWith(`${path}/${name}/`))
@@ -64,7 +64,7 @@ export function clearMounts(root: string, mounts: readonly Mount[]): void {
 }
 
 /** @throws VolumeError that names a missing ConfigMap, Secret or key */
-export function writeMount(root: string, mount: Mount, sources: MountSources): void {
+export function writeMount(root: string, mount: ProjectMount, sources: MountSources): void {
   for (const [name, content] of Object.entries(mount.files(sources))) {
     const path = join(root, mount.path, name)
     if (existsSync(path) && readFileSync(path).equals(Buffer.from(content))) continue

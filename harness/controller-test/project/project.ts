@@ -3,16 +3,16 @@ import { valueAt } from '../../../lib/api/meta/json.ts'
 import type { NamedObject } from '../../../cluster/library/manifests.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { certify } from './certificates.ts'
-import { callTargetsOf, type Route, routeOf, routesTo } from './webhooks.ts'
-import { placeholderOf, type Workload } from './workload.ts'
+import { callTargetsOf, type WebhookRoute, webhookRouteOf, routesTo } from './webhooks.ts'
+import { placeholderOf, type ProjectWorkload } from './workload.ts'
 
 export interface Project {
-  readonly workload: Workload
+  readonly workload: ProjectWorkload
   readonly objects: readonly NamedObject[]
   /** Applied once the controller's pod exists, because they may intercept its creation. */
   readonly webhookConfigurations: readonly NamedObject[]
   /** All Service ports that lead to the pod. The controller may register webhooks for them itself. */
-  readonly routes: readonly Route[]
+  readonly routes: readonly WebhookRoute[]
   /** The program's ports that the manifests' webhooks lead to. */
   readonly webhookPorts: readonly number[]
   readonly certificateFiles: Readonly<Record<string, string>>
@@ -22,7 +22,7 @@ export interface Project {
 /** Objects of these groups are left out if their CRDs are missing. The controller does not depend on them. */
 const addOnGroups = ['cert-manager.io', 'monitoring.coreos.com']
 
-export async function projectOf(workload: Workload, given: readonly NamedObject[]): Promise<Project> {
+export async function projectOf(workload: ProjectWorkload, given: readonly NamedObject[]): Promise<Project> {
   const allRoutes = routesTo(workload, given)
   const replaced = given.map((object) => (object === workload.object ? placeholderOf(workload) : object))
   const certified = await certify(workload, replaced, allRoutes)
@@ -35,7 +35,7 @@ export async function projectOf(workload: Workload, given: readonly NamedObject[
   const isLate = ({ kind }: NamedObject): boolean => kind.endsWith('WebhookConfiguration')
   const targets = objects.flatMap(callTargetsOf)
   const unserved = targets
-    .filter((target) => !routeOf(target, allRoutes))
+    .filter((target) => !webhookRouteOf(target, allRoutes))
     .map((target) => target.service?.name)
     .filter(isDefined)
   const skipped = given.filter((object) => isLeftOut(object) && !object.apiVersion.startsWith('cert-manager'))
@@ -45,7 +45,7 @@ export async function projectOf(workload: Workload, given: readonly NamedObject[
     webhookConfigurations: objects.filter(isLate),
     routes: allRoutes,
     webhookPorts: [
-      ...new Set(targets.map((target) => routeOf(target, allRoutes)?.targetPort).filter(isDefined)),
+      ...new Set(targets.map((target) => webhookRouteOf(target, allRoutes)?.targetPort).filter(isDefined)),
     ],
     certificateFiles: certified.files,
     notes: [

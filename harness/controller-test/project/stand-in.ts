@@ -6,22 +6,22 @@ import { trusted } from '../../../lib/api/meta/json.ts'
 import type { Deployment } from '../../../lib/api/types.ts'
 import { localPortAnnotation } from '../../../apiserver/webhooks/service-address.ts'
 import { containerEnvironment, expander } from '../../../kubelet/containers/environment.ts'
-import type { Pod } from '../../../kubelet/pods/pod.ts'
+import type { KubeletPod } from '../../../kubelet/pods/pod.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import type { Launch } from '../../../cluster/library/clients/program.ts'
 import type { StateObserver } from '../../../cluster/library/clients/state-observer.ts'
 import type { Cluster } from '../../../cluster/library/types.ts'
-import type { Sandbox } from '../sandbox/sandbox.ts'
-import { clearMounts, type Mount, type MountSources, writeMount } from './mounts.ts'
+import type { ControllerSandbox } from '../sandbox/sandbox.ts'
+import { clearMounts, type ProjectMount, type MountSources, writeMount } from './mounts.ts'
 import type { Project } from './project.ts'
 import { inheritedArguments } from './workload.ts'
 
 export interface StandInParts {
   readonly project: Project
-  readonly mounts: readonly Mount[]
-  readonly sandbox: Sandbox
+  readonly mounts: readonly ProjectMount[]
+  readonly sandbox: ControllerSandbox
   readonly observer: StateObserver
-  readonly pod: Pod
+  readonly pod: KubeletPod
   readonly credentials: { readonly token: string; readonly certificateAuthority: string }
 }
 
@@ -29,11 +29,11 @@ export interface StandInParts {
 const hostVariables = ['PATH', 'HOME', 'KUBECONFIG']
 
 /** Waits for the pod whose identity the program takes. */
-export function placeholderPod(cluster: Cluster, { workload }: Project): Promise<Pod> {
+export function placeholderPod(cluster: Cluster, { workload }: Project): Promise<KubeletPod> {
   const labelSelector = formatLabelSelector(trusted<Deployment>(workload.object).spec?.selector)
   return cluster.waitFor(`the pod of ${workload.object.kind} ${workload.name}`, async () => {
     const { items } = await cluster.client.resource(pods, workload.namespace).list({ labelSelector })
-    return trusted<Pod | undefined>(
+    return trusted<KubeletPod | undefined>(
       items.find(
         ({ metadata, status }) => metadata.name?.startsWith(workload.name) && status?.phase === 'Running',
       ),
@@ -45,7 +45,7 @@ export function placeholderPod(cluster: Cluster, { workload }: Project): Promise
 export async function redirectServices(
   { client }: Cluster,
   { routes }: Project,
-  sandbox: Sandbox,
+  sandbox: ControllerSandbox,
 ): Promise<void> {
   for (const { service } of routes) {
     const ports = routes

@@ -4,7 +4,7 @@ import type { Service } from '../../../lib/api/types.ts'
 import type { NamedObject } from '../../../cluster/library/manifests.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { storedFormOf } from './stored-form.ts'
-import type { Workload } from './workload.ts'
+import type { ProjectWorkload } from './workload.ts'
 
 /** The part of an object that tells the apiserver whom to call and trust. */
 export interface CallTarget {
@@ -13,7 +13,7 @@ export interface CallTarget {
   caBundle?: string
 }
 
-export interface Route {
+export interface WebhookRoute {
   readonly service: Pick<NamedObject['metadata'], 'name' | 'namespace'>
   readonly servicePort: number
   /** The port on which the program listens. */
@@ -34,9 +34,9 @@ export function callTargetsOf(object: NamedObject): readonly CallTarget[] {
 
 /** The ports of all Services that select the workload's pods. */
 export function routesTo(
-  { namespace, template }: Workload,
+  { namespace, template }: ProjectWorkload,
   objects: readonly NamedObject[],
-): readonly Route[] {
+): readonly WebhookRoute[] {
   const labels = template.metadata?.labels ?? {}
   const ports = template.spec?.containers.flatMap((container) => container.ports ?? []) ?? []
   return objects.flatMap((object) => {
@@ -57,7 +57,10 @@ export function routesTo(
   })
 }
 
-export function routeOf({ service }: CallTarget, routes: readonly Route[]): Route | undefined {
+export function webhookRouteOf(
+  { service }: CallTarget,
+  routes: readonly WebhookRoute[],
+): WebhookRoute | undefined {
   return routes.find(
     (route) =>
       route.service.name === service?.name &&

@@ -2,12 +2,12 @@
 import { basename } from 'node:path'
 import { trusted } from '../../../lib/api/meta/json.ts'
 import type { Container, Deployment, PodTemplateSpec } from '../../../lib/api/types.ts'
-import { prefix } from '../../../kubelet/runtime/fake/pod-script.ts'
+import { scriptAnnotationPrefix } from '../../../kubelet/runtime/fake/pod-script.ts'
 import type { NamedObject } from '../../../cluster/library/manifests.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { storedFormOf } from './stored-form.ts'
 
-export interface Workload {
+export interface ProjectWorkload {
   /** A Deployment or a StatefulSet. */
   readonly object: NamedObject
   readonly name: string
@@ -26,7 +26,7 @@ export function findWorkload(
   objects: readonly NamedObject[],
   program: readonly string[],
   wanted: string | undefined,
-): Workload | undefined {
+): ProjectWorkload | undefined {
   const all = objects.map((object) => workloadOf(object)).filter(isDefined)
   const names = all.map(({ name }) => name).join(', ') || 'none'
   if (wanted !== undefined) {
@@ -37,16 +37,16 @@ export function findWorkload(
   if (all.length <= 1) return all[0]
   const binary = basename(program[0] ?? '')
   const clues = [
-    ({ container }: Workload) => basename(container.command?.[0] ?? '') === binary,
-    ({ template }: Workload) => template.metadata?.labels?.['control-plane'] !== undefined,
-    ({ template }: Workload) => template.spec?.serviceAccountName !== undefined,
+    ({ container }: ProjectWorkload) => basename(container.command?.[0] ?? '') === binary,
+    ({ template }: ProjectWorkload) => template.metadata?.labels?.['control-plane'] !== undefined,
+    ({ template }: ProjectWorkload) => template.spec?.serviceAccountName !== undefined,
   ]
   const [found] = clues.map((clue) => all.filter(clue)).find(({ length }) => length === 1) ?? []
   if (found) return found
   throw new TypeError(`choose the controller's Deployment with --deployment; the manifests have ${names}`)
 }
 
-function workloadOf(object: NamedObject): Workload | undefined {
+function workloadOf(object: NamedObject): ProjectWorkload | undefined {
   if (object.apiVersion !== 'apps/v1' || !['Deployment', 'StatefulSet'].includes(object.kind))
     return undefined
   const template = storedFormOf<Deployment>(object).spec?.template
@@ -61,7 +61,7 @@ function workloadOf(object: NamedObject): Workload | undefined {
 }
 
 /** One replica whose simulated pod starts at once, on any node. It gives the program an identity. */
-export function placeholderOf({ object, template }: Workload): NamedObject {
+export function placeholderOf({ object, template }: ProjectWorkload): NamedObject {
   const {
     serviceAccountName,
     automountServiceAccountToken,
@@ -82,7 +82,7 @@ export function placeholderOf({ object, template }: Workload): NamedObject {
     })),
   }
   // The scenario's rules for pods must not apply to the placeholder.
-  const annotations = { ...template.metadata?.annotations, [`${prefix}ready-after`]: '0s' }
+  const annotations = { ...template.metadata?.annotations, [`${scriptAnnotationPrefix}ready-after`]: '0s' }
   const metadata = { ...template.metadata, annotations }
   const whole = { ...trusted<Deployment>(object).spec, replicas: 1, template: { metadata, spec } }
   return trusted<NamedObject>({ ...object, spec: whole })

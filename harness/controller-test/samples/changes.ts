@@ -4,7 +4,7 @@ import type { JSONSchemaProps } from '../../../lib/api/types.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { pick, type Random } from '../../../lib/platform/random.ts'
 
-export interface Change {
+export interface FieldEdit {
   readonly path: readonly (string | number)[]
   readonly value: unknown
   /** The schema allows the value, but no controller can realize it. */
@@ -12,7 +12,7 @@ export interface Change {
 }
 
 interface Field {
-  readonly path: Change['path']
+  readonly path: FieldEdit['path']
   readonly schema: JSONSchemaProps
   readonly value: unknown
   /** A weight below 1 moves the field forward in the order of proposals. */
@@ -28,7 +28,11 @@ const metadataDepthMax = 5
  * The order is seeded, and favours switches, sizes and images, fields that the sample sets, and shallow
  * fields. The best switch comes first, because it makes a controller both create and delete objects.
  */
-export function proposeChanges(sample: object, schema: JSONSchemaProps, random: Random): readonly Change[] {
+export function proposeChanges(
+  sample: object,
+  schema: JSONSchemaProps,
+  random: Random,
+): readonly FieldEdit[] {
   const changes = inputsOf(sample, schema)
     .flatMap((field) => {
       const isTypical = isSwitch(field) || /replicas$|size$|image$/i.test(String(field.path.at(-1)))
@@ -52,7 +56,7 @@ export function proposeChanges(sample: object, schema: JSONSchemaProps, random: 
  * Changes words such as a branch. The schema does not say which words the controller understands, so this is
  * the last resort. It spares what looks like a reference, an identity or one of a few choices.
  */
-export function proposeTextChanges(sample: object, schema: JSONSchemaProps): readonly Change[] {
+export function proposeTextChanges(sample: object, schema: JSONSchemaProps): readonly FieldEdit[] {
   const spared =
     /(name|namespace|ref|key|secret|configMap|class|account|kind|group|version|type|mode|policy)$/i
   return inputsOf(sample, schema)
@@ -70,7 +74,7 @@ function inputsOf(sample: object, schema: JSONSchemaProps): readonly Field[] {
   )
 }
 
-function isSwitch({ path }: Pick<Change, 'path'>): boolean {
+function isSwitch({ path }: Pick<FieldEdit, 'path'>): boolean {
   return /^(enable|disable)|(Enabled|Disabled)$/.test(String(path.at(-1)))
 }
 
@@ -78,8 +82,8 @@ function isSwitch({ path }: Pick<Change, 'path'>): boolean {
  * Sets each label map, annotation map and domain name, also in objects that the sample lacks. A controller
  * only passes these on, so all can change at once. Each value names its field. Shallow fields come first.
  */
-export function proposeMetadataChanges(sample: object, schema: JSONSchemaProps): readonly Change[] {
-  const visit = (field: Field): readonly Change[] => {
+export function proposeMetadataChanges(sample: object, schema: JSONSchemaProps): readonly FieldEdit[] {
+  const visit = (field: Field): readonly FieldEdit[] => {
     const { path, value } = field
     const { type, properties = {}, additionalProperties } = field.schema
     const name = String(path.at(-1))
@@ -97,7 +101,7 @@ export function proposeMetadataChanges(sample: object, schema: JSONSchemaProps):
 }
 
 /** A name for a field that is valid as a label's key and as part of a domain name. */
-export function markOf(path: Change['path']): string {
+export function markOf(path: FieldEdit['path']): string {
   return `${path.join('-').toLowerCase().slice(0, 55)}-changed`
 }
 
@@ -162,7 +166,7 @@ function repositoryOf(image: string): string {
   return image.replace(/(:[\w.-]+)?(@.*)?$/, '')
 }
 
-export function withChange<T>(object: T, { path, value }: Change): T {
+export function withFieldEdit<T>(object: T, { path, value }: FieldEdit): T {
   // structuredClone would keep two fields that share an object, as YAML's aliases do, tied together.
   const copy: T = JSON.parse(JSON.stringify(object))
   let parent: unknown = copy
@@ -177,7 +181,7 @@ export function withChange<T>(object: T, { path, value }: Change): T {
 }
 
 /** `spec.containers[0].image: "db:2"` */
-export function describeChange({ path, value }: Change): string {
+export function describeFieldEdit({ path, value }: FieldEdit): string {
   const text = path.map((key) => (typeof key === 'number' ? `[${key}]` : `.${key}`)).join('')
   return `${text.slice(1)}: ${JSON.stringify(value)}`
 }

@@ -4,10 +4,10 @@ import type { CustomResourceDefinition, JSONSchemaProps } from '../../../lib/api
 import { seededRandom } from '../../../lib/platform/random.ts'
 import { applyObject, type NamedObject } from '../../../cluster/library/manifests.ts'
 import type { Cluster } from '../../../cluster/library/types.ts'
-import type { Workload } from '../project/workload.ts'
-import type { Snapshot } from '../snapshot.ts'
+import type { ProjectWorkload } from '../project/workload.ts'
+import type { StateSnapshot } from '../snapshot.ts'
 import { isWebhookFailure } from '../webhook-errors.ts'
-import { type Change, proposeChanges, proposeMetadataChanges, proposeTextChanges } from './changes.ts'
+import { type FieldEdit, proposeChanges, proposeMetadataChanges, proposeTextChanges } from './changes.ts'
 import { changed, type Outline, type SampleChange } from './outline.ts'
 
 /** The most changes that are tried on the controller to find a few that have an effect. */
@@ -16,7 +16,10 @@ const metadataChangesMax = 16
 const attemptsMax = 60
 
 /** Gives each sample a namespace that the controller watches, and a name of its own. */
-export function placeSamples(samples: readonly NamedObject[], workload: Workload | undefined): NamedObject[] {
+export function placeSamples(
+  samples: readonly NamedObject[],
+  workload: ProjectWorkload | undefined,
+): NamedObject[] {
   const watched = workload?.container.env?.find(({ name }) => /WATCH_NAMESPACES?$/.test(name))
   const watchedName = watched?.valueFrom ? workload?.namespace : watched?.value?.split(',')[0]
   const seen = new Set<string>()
@@ -46,7 +49,7 @@ export async function chooseOutline(
 ): Promise<Outline> {
   const random = seededRandom(BigInt(seed))
   // Proposes one change for each sample in turn.
-  const propose = (changesOf: (sample: object, schema: JSONSchemaProps) => readonly Change[]) =>
+  const propose = (changesOf: (sample: object, schema: JSONSchemaProps) => readonly FieldEdit[]) =>
     samples
       .flatMap((sample) => {
         const schema = schemaOf(sample, manifests)
@@ -85,7 +88,7 @@ export async function chooseOutline(
 }
 
 /** Whether both a Job and a custom resource have completed. */
-export function endsWithItsJobs({ objects = [] }: Partial<Snapshot> = {}): boolean {
+export function endsWithItsJobs({ objects = [] }: Partial<StateSnapshot> = {}): boolean {
   const ended = objects.filter(({ fields }) =>
     ['Complete', 'Completed', 'Succeeded', 'Finished'].some(
       (word) =>

@@ -2,9 +2,9 @@
 import { formatYaml } from '../../../lib/api/meta/yaml.ts'
 import type { NamedObject } from '../../../cluster/library/manifests.ts'
 import type { Finding } from '../types.ts'
-import { type Change, describeChange, markOf, withChange } from './changes.ts'
+import { type FieldEdit, describeFieldEdit, markOf, withFieldEdit } from './changes.ts'
 
-export interface SampleChange extends Change {
+export interface SampleChange extends FieldEdit {
   readonly sample: NamedObject
 }
 
@@ -54,11 +54,11 @@ export function stepFiles({
 }
 
 export function changed(sample: NamedObject, changes: readonly SampleChange[]): NamedObject {
-  return changes.filter((change) => change.sample === sample).reduce(withChange, sample)
+  return changes.filter((change) => change.sample === sample).reduce(withFieldEdit, sample)
 }
 
 export function changeText(change: SampleChange): string {
-  return `${change.sample.kind} ${change.sample.metadata.name} ${describeChange(change)}`
+  return `${change.sample.kind} ${change.sample.metadata.name} ${describeFieldEdit(change)}`
 }
 
 function textOf(samples: readonly NamedObject[], changes: readonly SampleChange[]): string {

@@ -6,13 +6,13 @@ import type { Monitor } from '../monitor.ts'
 import { lacksStub } from '../project/missing-things.ts'
 import { outputOf } from '../report-text.ts'
 import type { Runner } from '../runner.ts'
-import { type Step, stepsOfFiles } from '../scenario.ts'
-import type { Snapshot } from '../snapshot.ts'
+import { type PreparedStep, stepsOfFiles } from '../scenario.ts'
+import type { StateSnapshot } from '../snapshot.ts'
 import type { StepOutcome, TrialResult } from '../trial.ts'
 import { candidatesMax, chooseOutline, endsWithItsJobs } from './generate.ts'
 import { changed, type Outline, type SampleChange, stepFiles } from './outline.ts'
 
-export interface Probe {
+export interface SampleProbe {
   readonly outline: Outline
   /** The startup and the creation of the samples. */
   readonly result: TrialResult
@@ -23,7 +23,7 @@ type Holds = Pick<Outline, 'holdsJobs' | 'holdsPods'>
 const changesMax = 3
 
 /** @throws Error if a sample is rejected */
-export async function probeSamples(config: Config, runner: Runner): Promise<Probe> {
+export async function probeSamples(config: Config, runner: Runner): Promise<SampleProbe> {
   let probe = await probeWith(config, runner, {})
   if (endsWithItsJobs(probe.result.steps[1]?.snapshot))
     probe = await probeWith(config, runner, { holdsJobs: true })
@@ -43,7 +43,7 @@ async function probeWith(
   config: Config,
   runner: Runner,
   holds: Holds,
-): Promise<Probe & { isBlocked: boolean }> {
+): Promise<SampleProbe & { isBlocked: boolean }> {
   const { samples = [], manifests, seed = 1 } = config
   let outline: Outline = { samples, changes: [], badChange: undefined, ...holds }
   const effective: SampleChange[] = []
@@ -52,7 +52,7 @@ async function probeWith(
   // A controller notes every change in the status of the sample itself.
   const hasEffect = ({ writes }: Monitor['step']): boolean =>
     writes.some(({ kind }) => kind !== candidate()?.sample.kind)
-  const attempt: Step = {
+  const attempt: PreparedStep = {
     name: 'trying a change',
     run: async (cluster) => {
       if (outline.changes.length === 0)
@@ -64,7 +64,7 @@ async function probeWith(
   }
   const steps = [
     ...withStartup(stepsOfFiles(stepFiles(outline))).slice(0, 2),
-    ...Array<Step>(candidatesMax).fill(attempt),
+    ...Array<PreparedStep>(candidatesMax).fill(attempt),
   ]
   const isLastAttempt = (outcome: StepOutcome, output: readonly string[]): boolean => {
     const change = candidate()
@@ -106,7 +106,7 @@ async function probeWith(
   }
 }
 
-function podsOf(snapshot: Snapshot | undefined): readonly Snapshot['objects'][number]['fields'][] {
+function podsOf(snapshot: StateSnapshot | undefined): readonly StateSnapshot['objects'][number]['fields'][] {
   return snapshot?.objects.filter(({ id }) => id.startsWith('Pod ')).map(({ fields }) => fields) ?? []
 }
 

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 
-export type Endpoint = { readonly path: string } | { readonly host: string; readonly port: number }
+export type RelayAddress = { readonly path: string } | { readonly host: string; readonly port: number }
 
 export interface Relay {
   /** 0 for a Unix socket. */
@@ -19,7 +19,11 @@ const retryMs = 25
  * A connection is closed if its target refuses it for longer than `patienceMs`. Waiting for a restarting
  * webhook server keeps the built-in controllers from backing off, which would look like the controller's bug.
  */
-export async function openRelay(from: Endpoint, target: () => Endpoint, patienceMs = 0): Promise<Relay> {
+export async function openSandboxRelay(
+  from: RelayAddress,
+  target: () => RelayAddress,
+  patienceMs = 0,
+): Promise<Relay> {
   const clients = new Set<Socket>()
   const forward = async (client: Socket): Promise<void> => {
     for (let waitedMs = 0; waitedMs <= patienceMs && !client.destroyed; waitedMs += retryMs) {

@@ -11,10 +11,14 @@ import { promisify } from 'node:util'
 import dnsPacket from 'dns-packet'
 import { trusted } from '../../../lib/api/meta/json.ts'
 import { watchParent } from '../../../lib/platform/node/parent.ts'
-import { type Endpoint, openRelay } from './relay.ts'
+import { type RelayAddress, openSandboxRelay } from './relay.ts'
 
 export interface AgentConfig {
-  readonly relays: readonly { readonly from: Endpoint; readonly to: Endpoint; readonly patienceMs?: number }[]
+  readonly relays: readonly {
+    readonly from: RelayAddress
+    readonly to: RelayAddress
+    readonly patienceMs?: number
+  }[]
   /** Set if the sandbox has a network of its own. With stubs, every name resolves. */
   readonly network: { readonly apiserverAddress: string; readonly hasStubs: boolean } | undefined
 }
@@ -44,7 +48,7 @@ const { relays, network } = trusted<AgentConfig>(JSON.parse(readFileSync(3, 'utf
 watchParent(() => process.kill(process.pid, 'SIGKILL'))
 // Without relays, nothing else would keep the process alive.
 process.stdin.ref()
-for (const { from, to, patienceMs } of relays) await openRelay(from, () => to, patienceMs)
+for (const { from, to, patienceMs } of relays) await openSandboxRelay(from, () => to, patienceMs)
 if (network) {
   const socket = createSocket('udp4', (query, from) => socket.send(answer(query), from.port, from.address))
   await once(socket.bind(53, '127.0.0.1'), 'listening')

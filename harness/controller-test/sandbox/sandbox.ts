@@ -13,7 +13,7 @@ import { messageOf } from '../../../lib/platform/assert.ts'
 import { createNodeProcesses } from '../../../lib/platform/node/processes.ts'
 import type { ChildProcess } from '../../../lib/platform/processes.ts'
 import type { Launch } from '../../../cluster/library/clients/program.ts'
-import { type Endpoint, openRelay, type Relay } from './relay.ts'
+import { type RelayAddress, openSandboxRelay, type Relay } from './relay.ts'
 import { type MountPoint, rootScript } from './root-script.ts'
 import type { AgentConfig, Unreachable } from './sandbox-agent.ts'
 
@@ -48,7 +48,7 @@ export async function namespaceProblem(): Promise<string | undefined> {
     .then(() => undefined, messageOf)
 }
 
-export class Sandbox {
+export class ControllerSandbox {
   readonly #options: SandboxOptions
   readonly #directory: string
   readonly #hostPorts = new Map<number, number>()
@@ -62,8 +62,8 @@ export class Sandbox {
     this.#directory = directory
   }
 
-  static async open(options: SandboxOptions): Promise<Sandbox> {
-    const sandbox = new Sandbox(options, mkdtempSync(join(tmpdir(), 'skedia-')))
+  static async open(options: SandboxOptions): Promise<ControllerSandbox> {
+    const sandbox = new ControllerSandbox(options, mkdtempSync(join(tmpdir(), 'skedia-')))
     try {
       await sandbox.#start()
       return sandbox
@@ -165,12 +165,12 @@ export class Sandbox {
   /** Opens the outer end of each relay, and returns the inner ones. */
   async #openRelays(): Promise<AgentConfig['relays']> {
     const { stubs, servedPorts } = this.#options
-    const socket = (name: string): Endpoint => ({ path: join(this.#directory, name) })
+    const socket = (name: string): RelayAddress => ({ path: join(this.#directory, name) })
     const inner: AgentConfig['relays'][number][] = []
     for (const port of [innerApiPort, ...Object.keys(stubs).map(Number)]) {
       const to = socket(`out-${port}`)
       this.#relays.push(
-        await openRelay(to, () => ({ host: loopback, port: stubs[port] ?? this.#gatewayPort })),
+        await openSandboxRelay(to, () => ({ host: loopback, port: stubs[port] ?? this.#gatewayPort })),
       )
       inner.push({ from: { host: '0.0.0.0', port }, to })
     }
@@ -185,8 +185,8 @@ export class Sandbox {
     return inner
   }
 
-  async #serve(port: number, target: Endpoint, patienceMs?: number): Promise<void> {
-    const relay = await openRelay({ host: loopback, port: 0 }, () => target, patienceMs)
+  async #serve(port: number, target: RelayAddress, patienceMs?: number): Promise<void> {
+    const relay = await openSandboxRelay({ host: loopback, port: 0 }, () => target, patienceMs)
     this.#relays.push(relay)
     this.#hostPorts.set(port, relay.port)
   }

@@ -2,7 +2,7 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { Dialog } from '../../../cluster/dashboard/browser/parts.tsx'
-import { byName } from '../../../lib/trace/wording.ts'
+import { byNaturalOrder } from '../../../lib/trace/wording.ts'
 import { sampleManifests } from '../manifests.ts'
 import type { ListedObject } from '../protocol.ts'
 import { Outcome, useAction, useAnswer } from './requests.tsx'
@@ -57,7 +57,7 @@ export function ObjectsDialog({ run, onClose }: DialogProps): VNode {
   const ofKind = (name: string) => all.filter((one) => one.kind === name)
   const found = ofKind(kind)
     .filter((one) => labelOf(one).includes(filter.trim()))
-    .sort((one, other) => byName(labelOf(one), labelOf(other)))
+    .sort((one, other) => byNaturalOrder(labelOf(one), labelOf(other)))
   const chooseKind = (name: string): void => {
     setKind(name)
     setUid(undefined)

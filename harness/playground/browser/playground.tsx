@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import { useMemo, useRef, useState } from 'preact/hooks'
 import { ClusterPanels } from '../../../cluster/dashboard/browser/app.tsx'
 import { type Additions, type DashboardHost, HostContext } from '../../../cluster/dashboard/browser/host.ts'
-import { Status } from '../../../cluster/dashboard/browser/parts.tsx'
+import { StatusBadge } from '../../../cluster/dashboard/browser/parts.tsx'
 import type { Phrase } from '../../../cluster/dashboard/phrases.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { type ClusterSetup, parseFragment, type SavedRun } from '../script.ts'
@@ -34,7 +34,7 @@ export function Playground(): VNode {
       <SimulatedRun key={opening.number} origin={opening.origin} tell={tell} restart={restart} />
       {notice && (
         <p id="notice" class={`notice ${notice.tone}`} role="alert">
-          <Status {...notice} /> <button onClick={() => tell(undefined)}>Dismiss</button>
+          <StatusBadge {...notice} /> <button onClick={() => tell(undefined)}>Dismiss</button>
         </p>
       )}
     </>

@@ -1,7 +1,7 @@
 /** Hooks for the dialogs: one asks the worker a question, and one sends an action and shows its outcome. */
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { Status } from '../../../cluster/dashboard/browser/parts.tsx'
+import { StatusBadge } from '../../../cluster/dashboard/browser/parts.tsx'
 import type { Phrase } from '../../../cluster/dashboard/phrases.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import type { VisitorAction } from '../script.ts'
@@ -51,9 +51,9 @@ export function Outcome({ run, sent }: { readonly run: RunControls; readonly sen
   const { outcome, isInFlight } = sent
   return (
     <p class="outcome" role="status">
-      {outcome && <Status tone={outcome.tone === 'bad' ? 'bad' : 'good'} text={outcome.text} />}
+      {outcome && <StatusBadge tone={outcome.tone === 'bad' ? 'bad' : 'good'} text={outcome.text} />}
       {isInFlight && (
-        <Status
+        <StatusBadge
           tone="plain"
           text={run.isPaused ? 'The request is sent, but time is paused.' : 'Waiting for the response…'}
         />

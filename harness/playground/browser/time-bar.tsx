@@ -1,7 +1,7 @@
 /** The control of time: pause, speed, single messages, and going back. */
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import { Status } from '../../../cluster/dashboard/browser/parts.tsx'
+import { StatusBadge } from '../../../cluster/dashboard/browser/parts.tsx'
 import type { KeyBindings } from '../../../lib/trace/browser/keys.ts'
 import { moment } from '../../../lib/trace/wording.ts'
 import { runUsMax } from '../script.ts'
@@ -129,7 +129,7 @@ function Remark({ run }: { readonly run: RunControls }): VNode | null {
   const { seeking, position, view, actions, furthestUs } = run.state
   const say = (tone: 'plain' | 'bad', text: string): VNode => (
     <p id="remark" role="status">
-      <Status tone={tone} text={text} />
+      <StatusBadge tone={tone} text={text} />
     </p>
   )
   if (seeking)

@@ -5,10 +5,10 @@ import { fieldsOfKind } from '../../../lib/faults/fault.ts'
 import { version } from '../../../lib/platform/version.ts'
 import { offeredKinds, possibleTargets } from '../fault-choices.ts'
 import { openingActions, sampleManifests } from '../manifests.ts'
-import { type ClusterSetup, parseAction, type SavedRun, type TimedAction } from '../script.ts'
+import { type ClusterSetup, parseVisitorAction, type SavedRun, type TimedAction } from '../script.ts'
 import { Session } from '../session.ts'
 
-export type Plan = ClusterSetup & Pick<SavedRun, 'actions' | 'endUs'>
+export type GeneratedRun = ClusterSetup & Pick<SavedRun, 'actions' | 'endUs'>
 
 export const web = { apiVersion: 'apps/v1', kind: 'Deployment', namespace: 'default', name: 'web' }
 
@@ -48,7 +48,7 @@ spec:
   jobTemplate: { spec: { template: { spec: { restartPolicy: Never, containers: [{ name: c, image: busybox }] } } } }
 `
 
-export function generatedPlans(machines: 3 | 5, actionCount: number): fc.Arbitrary<Plan> {
+export function generatedPlans(machines: 3 | 5, actionCount: number): fc.Arbitrary<GeneratedRun> {
   const timed = fc.tuple(fc.integer({ min: 0, max: 800_000 }), actionsOn(machines))
   return fc
     .tuple(fc.nat(), fc.array(timed, { minLength: actionCount, maxLength: actionCount }))
@@ -60,7 +60,7 @@ export function generatedPlans(machines: 3 | 5, actionCount: number): fc.Arbitra
       let atUs = 1_000_000
       for (const [gapUs, action] of list) {
         atUs += gapUs
-        actions.push({ atUs, ...parseAction(action, machines) })
+        actions.push({ atUs, ...parseVisitorAction(action, machines) })
       }
       actions.push({ atUs: atUs + 1_000_000, type: 'command', command: { action: 'heal-all' } })
       return { seed, machines, actions, endUs: atUs + 4_000_000 }
@@ -68,7 +68,7 @@ export function generatedPlans(machines: 3 | 5, actionCount: number): fc.Arbitra
 }
 
 /** Runs the plan in one piece, without looking at it. @throws Error if the cluster fails */
-export async function runPlan(plan: Plan): Promise<SavedRun> {
+export async function runPlan(plan: GeneratedRun): Promise<SavedRun> {
   const session = new Session(plan)
   session.start()
   const { traceHash, failure } = await session.advance({ untilUs: plan.endUs, actions: plan.actions })

@@ -14,10 +14,10 @@ import { withAnySignal } from '../../../lib/platform/async/signals.ts'
 import { sleep } from '../../../lib/platform/clock.ts'
 import { propertiesOf } from '../../../lib/platform/narrowing.ts'
 import { warn, warnOfUnknownOptions } from '../../../lib/platform/node/warnings.ts'
-import { duration } from '../../../lib/trace/wording.ts'
+import { describeDuration } from '../../../lib/trace/wording.ts'
 import type {
   ApplicationRecord,
-  Attempt,
+  CallAttempt,
   ContainerCrash,
   OtherValues,
   VolumeUse,
@@ -29,8 +29,8 @@ import { type Run, withinRun } from '../../checkers/run.ts'
 import type { StepsRecord } from '../../checkers/steps/step-record.ts'
 import { runOfHistory } from '../../checkers/user-run.ts'
 import { steps } from '../../history/history.ts'
-import { callOf, type ModelOperation } from '../../history/model-operation.ts'
-import { Recorder as HistoryRecorder } from '../../history/recorder.ts'
+import { modelCallOf, type ModelOperation } from '../../history/model-operation.ts'
+import { CallRecorder as HistoryRecorder } from '../../history/recorder.ts'
 import {
   callClient,
   ClientMistake,
@@ -39,17 +39,17 @@ import {
   isResponse,
   requireUnchanged,
   throwIfFailure,
-  valuesOf,
+  readValuesOf,
 } from './client-results.ts'
 import { killedExitCode } from './crashes.ts'
-import { Evidence } from './evidence.ts'
-import { keyOf, withoutFalseFailures } from './false-failures.ts'
+import { EvidenceDirectory } from './evidence.ts'
+import { operationKeyOf, withoutFalseFailures } from './false-failures.ts'
 import { type FaultInjection, FaultLog, requireRunnable } from './fault-log.ts'
 import { witnessInRun } from './fault-witness.ts'
 import { placeOf, PodObserver, podTarget, UnreadyPods } from './pod-observer.ts'
 import type { RecordedCluster, Recorder, RecorderOptions } from './recorder.ts'
 import { ReplicaVolumes } from './replica-volumes.ts'
-import type { Replicas } from './replicas.ts'
+import type { ApplicationReplicas } from './replicas.ts'
 import { revisionsOf } from './revisions.ts'
 import { EarlierValues, nextValue } from './values.ts'
 
@@ -95,8 +95,8 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   readonly #recorder = new HistoryRecorder<Input, Output>({ monotonicMs: () => this.nowMs() })
   readonly #pods: PodObserver | undefined
   readonly #volumes: ReplicaVolumes | undefined
-  readonly #evidence: Evidence
-  readonly #attempts: (Attempt & { readonly call?: { readonly input: Input } | undefined })[] = []
+  readonly #evidence: EvidenceDirectory
+  readonly #attempts: (CallAttempt & { readonly call?: { readonly input: Input } | undefined })[] = []
   readonly #faults: FaultLog
   readonly #earlier = new EarlierValues()
   readonly #notes: { -readonly [Name in keyof Notes]: Notes[Name] } = {
@@ -110,7 +110,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   constructor(
     cluster: RecordedCluster,
     options: RecorderOptions,
-    tested?: Pick<Replicas, 'targets' | 'namespace'>,
+    tested?: Pick<ApplicationReplicas, 'targets' | 'namespace'>,
   ) {
     if (typeof cluster?.nowMs !== 'function')
       throw new RangeError('recorder expects the cluster of startCluster()')
@@ -136,7 +136,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     this.#faults = new FaultLog(cluster, this.#zeroMs)
     this.#pods = internals && new PodObserver(internals, () => this.nowMs(), tested?.namespace)
     if (hasDisks) this.#volumes = new ReplicaVolumes(clusterPaths(dirname(`${cluster.kubeconfigPath}`)).nodes)
-    this.#evidence = new Evidence(runsDir, internals?.closed)
+    this.#evidence = new EvidenceDirectory(runsDir, internals?.closed)
     Object.defineProperty(this.#recorder.calls, recorderKey, { value: this })
   }
 
@@ -167,12 +167,12 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     return this.#faults.play(schedule, inject)
   }
 
-  get attempts(): readonly Attempt[] {
+  get attempts(): readonly CallAttempt[] {
     return this.#attempts
   }
 
   /** Counts a request that a client in a pod has made and timed itself. */
-  noteRequest(attempt: Attempt): void {
+  noteRequest(attempt: CallAttempt): void {
     this.#attempts.push(attempt)
   }
 
@@ -204,7 +204,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     requireFunction('read(perform)', perform)
     const finish = this.#recorder.begin('reader', steps({ type: 'get', key: prefix, isPrefix: true }))
     try {
-      const found = valuesOf(await this.untilRecovered(() => this.#savingIfHung('the read', perform())))
+      const found = readValuesOf(await this.untilRecovered(() => this.#savingIfHung('the read', perform())))
       const written = this.#writeIds()
       requireUnchanged(found, new Set(written.keys()))
       if (this.#testedPods === undefined) this.#judgeOtherValues(found, written)
@@ -404,7 +404,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
       verdict: judgeApplication(history, application),
       log: [],
     }
-    if (model === undefined) return { ...run, calls: this.#recorder.calls.map(callOf) }
+    if (model === undefined) return { ...run, calls: this.#recorder.calls.map(modelCallOf) }
     return { ...withinRun(runOfHistory(this.#recorder.calls, { ...limits, model }), run), application }
   }
 
@@ -464,7 +464,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   /** The operation id of each write, by the value that it stores. */
   #writeIds(): ReadonlyMap<string, number> {
     const ids = new Map(
-      this.#recorder.operations.map((one) => [`${keyOf(one)}`.slice(prefix.length), one.id]),
+      this.#recorder.operations.map((one) => [`${operationKeyOf(one)}`.slice(prefix.length), one.id]),
     )
     ids.delete('')
     return ids
@@ -490,7 +490,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     // Twice the timeout, so that a `waitFor` in the user's code times out first.
     const limitMs = 2 * settings.timeoutMs
     const save = (): void => {
-      this.#evidence.announce(this.#unfinished(`${who} has not returned for ${duration(limitMs)}`))
+      this.#evidence.announce(this.#unfinished(`${who} has not returned for ${describeDuration(limitMs)}`))
       this.#guard()
     }
     withAnySignal([closed, ended.signal], (signal) => sleep(platform.clock, limitMs, signal)).then(
@@ -514,7 +514,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
   #attempt(
     client: string,
     call?: { readonly input: Input },
-  ): (outcome: Attempt['outcome'], error?: unknown) => void {
+  ): (outcome: CallAttempt['outcome'], error?: unknown) => void {
     const isWrite = !readTypes.includes(fieldOf(call?.input, 'type') ?? call?.input)
     const begun = { client: `${client}`, isWrite, call, callMs: this.nowMs() }
     const id =

@@ -23,7 +23,7 @@ import {
 import { ApplicationRun } from './application-run.ts'
 import { requireRunnable } from './fault-log.ts'
 import type { RecorderOptions } from './recorder.ts'
-import { type Replica, Replicas } from './replicas.ts'
+import { type Replica, ApplicationReplicas } from './replicas.ts'
 import { type ReplicaClient, replicaAccesses, WriteTest } from './write-test.ts'
 
 /** Omit the chart and the manifests for an application that you have installed yourself. */
@@ -149,7 +149,7 @@ async function installReplicas(
   }
   const installation = new Installation(site, options)
   const install = (): Promise<void> => installation.install(options)
-  const replicas = await Replicas.deploy({
+  const replicas = await ApplicationReplicas.deploy({
     ...options,
     cluster,
     selector,
@@ -206,7 +206,7 @@ function requireTestArguments(
   return 'length' in plan ? completed(plan) : plan
 }
 
-function withCurrentTargets(fault: Fault, replicas: Replicas): Fault {
+function withCurrentTargets(fault: Fault, replicas: ApplicationReplicas): Fault {
   // `faults.run` refuses a malformed fault, and says why.
   const current = (name: string): string => (typeof name === 'string' ? replicas.currentTarget(name) : name)
   const renamed = { ...fault, target: current(fault?.target) }

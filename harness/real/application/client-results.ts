@@ -75,7 +75,7 @@ export function throwIfFailure(result: unknown): void {
 }
 
 /** The result of a read, sorted and without repetitions. @throws RangeError */
-export function valuesOf(found: Iterable<string | number>): readonly string[] {
+export function readValuesOf(found: Iterable<string | number>): readonly string[] {
   const isObject = typeof found === 'object' && found !== null
   const values = isObject && found[Symbol.iterator] ? [...found] : undefined
   if (values?.every((value) => typeof value !== 'object')) return [...new Set(values.map(String))].sort()

@@ -8,7 +8,7 @@ import { writeRun } from '../../report/run-directory.ts'
 import { headlineOf } from '../../report/run-text.ts'
 import type { Run } from '../../checkers/run.ts'
 
-export class Evidence {
+export class EvidenceDirectory {
   readonly #runsDir: string
   readonly #closed: AbortSignal | undefined
   /** The name of the run's directory. The first save chooses it, and later saves overwrite that directory. */

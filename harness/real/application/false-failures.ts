@@ -1,7 +1,7 @@
 /** Corrects the history for clients that report a failure although their write has taken effect. */
-import { isOk, type Operation } from '../../history/history.ts'
+import { isOk, type HistoryOperation } from '../../history/history.ts'
 
-export function keyOf({ request }: Operation): string | undefined {
+export function operationKeyOf({ request }: HistoryOperation): string | undefined {
   return 'success' in request ? request.success[0]?.key : undefined
 }
 
@@ -9,12 +9,12 @@ export function keyOf({ request }: Operation): string | undefined {
  * In a history, a failed write has no effect, but a client that returns `false` may have stored its value.
  * Such a write becomes one with an unknown outcome if a read has found its value.
  */
-export function withoutFalseFailures(operations: readonly Operation[]): readonly Operation[] {
+export function withoutFalseFailures(operations: readonly HistoryOperation[]): readonly HistoryOperation[] {
   const found = new Set<unknown>(
     operations.filter(isOk).flatMap(({ outcome }) => outcome.results.flat().map(({ key }) => key)),
   )
   return operations.map((one) =>
-    one.outcome.type === 'failed' && found.has(keyOf(one))
+    one.outcome.type === 'failed' && found.has(operationKeyOf(one))
       ? { ...one, outcome: { ...one.outcome, type: 'unknown' } }
       : one,
   )

@@ -1,7 +1,7 @@
 /**
  * The scheduled faults of one application run, on the clock of its history, and the pods that they have hit.
  */
-import type { Layout } from '../../../lib/faults/active/fault-target.ts'
+import type { ProcessLayout } from '../../../lib/faults/active/fault-target.ts'
 import {
   completed,
   type Fault,
@@ -27,7 +27,7 @@ export class FaultLog {
   readonly #cluster: RecordedCluster
   readonly #zeroMs: number
   readonly #injections: { readonly dueMs: number; injection: Injection }[] = []
-  #layout: Layout = { processes: [], machines: [] }
+  #layout: ProcessLayout = { processes: [], machines: [] }
 
   constructor(cluster: RecordedCluster, zeroMs: number) {
     this.#cluster = cluster

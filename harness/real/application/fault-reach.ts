@@ -3,11 +3,11 @@ import { type ParsedFault, parseFault, targetsIn } from '../../../lib/faults/act
 import {
   type FaultTarget,
   isOnNode,
-  type Layout,
+  type ProcessLayout,
   parseTarget,
 } from '../../../lib/faults/active/fault-target.ts'
 import { type Groups, sidesOf } from '../../../lib/faults/active/partition.ts'
-import { type Injection, isAppliedBy, roles } from '../../../lib/faults/fault.ts'
+import { type Injection, isAppliedBy, targetRoles } from '../../../lib/faults/fault.ts'
 import { applicationRoleOf } from '../../../lib/faults/application-roles.ts'
 import { FaultRefused } from '../../../lib/faults/refusal.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
@@ -24,7 +24,7 @@ export interface PlacedPod {
 export function podsTouchedBy(
   injection: Injection,
   pods: readonly PlacedPod[],
-  layout: Layout,
+  layout: ProcessLayout,
 ): readonly string[] {
   if (isAppliedBy('application', injection.fault)) return injection.targets
   const { fault: scheduled, targets } = injection
@@ -44,16 +44,16 @@ export function podsTouchedBy(
 }
 
 /** Whether the fault was aimed at the control plane itself, and not at a machine that also has a node. */
-export function hitsControlPlane(injection: Injection, layout: Layout): boolean {
+export function hitsControlPlane(injection: Injection, layout: ProcessLayout): boolean {
   return parsedFaultsOf(injection, layout)
     .flatMap(targetsIn)
     .some(({ kind, name }) => kind === 'api' || (kind === 'process' && !isOnNode(name)))
 }
 
 /** An injection does not say whom the roles in the groups of a split stood for, so they are left out. */
-function parsedFaultsOf({ fault, targets }: Injection, layout: Layout): readonly ParsedFault[] {
+function parsedFaultsOf({ fault, targets }: Injection, layout: ProcessLayout): readonly ParsedFault[] {
   const named = (group: readonly string[]) =>
-    group.filter((name) => !roles.includes(name) && !applicationRoleOf(name))
+    group.filter((name) => !targetRoles.includes(name) && !applicationRoleOf(name))
   const resolved =
     fault.kind === 'split' ? { ...fault, with: named(fault.with), from: named(fault.from) } : fault
   return targets
@@ -72,7 +72,11 @@ function parsedFaultsOf({ fault, targets }: Injection, layout: Layout): readonly
  * A partition does not cut off the clients. It therefore touches a pod only if the other side has another of
  * the `pods`, or a pod or `api` that the partition names.
  */
-function separatedPods(groups: Groups, pods: readonly PlacedPod[], layout: Layout): readonly PlacedPod[] {
+function separatedPods(
+  groups: Groups,
+  pods: readonly PlacedPod[],
+  layout: ProcessLayout,
+): readonly PlacedPod[] {
   const sides = sidesOf(layout, groups)
   const sideOf = ({ name, node }: PlacedPod): number | undefined =>
     sides.pods[parseTarget(name).name] ?? sides.processes[node] ?? sides.otherPods

@@ -7,12 +7,12 @@ import type { WitnessReport } from '../../../lib/faults/witness.ts'
 import { unreachable } from '../../../lib/platform/assert.ts'
 import type { TraceEvent } from '../../../lib/trace/events.ts'
 import { patternOf } from '../../../lib/trace/wording.ts'
-import type { Attempt, InjectedFault } from '../../checkers/application-record.ts'
+import type { CallAttempt, InjectedFault } from '../../checkers/application-record.ts'
 
 /** What the run has recorded. Each of `faults` has the cluster's own report as its `witness`. */
 export interface RunObservations {
   readonly faults: readonly InjectedFault[]
-  readonly attempts: readonly Attempt[]
+  readonly attempts: readonly CallAttempt[]
   readonly events: readonly TraceEvent[]
 }
 
@@ -62,7 +62,7 @@ function refusedWrite(fault: InjectedFault, disk: WitnessReport, run: RunObserva
       .map(({ client, error }) => patternOf(`${error}`) + client),
   )
   const others = run.faults.filter(({ kind, touched }) => kind !== fault.kind && touched.length > 0)
-  const hasOtherCause = ({ client, error, callMs, returnMs }: Attempt): boolean =>
+  const hasOtherCause = ({ client, error, callMs, returnMs }: CallAttempt): boolean =>
     usual.has(patternOf(`${error}`) + client) ||
     others.some((other) => other.dueMs <= returnMs && !hasSucceededBetween(run.attempts, other.endMs, callMs))
   const refusal = failures.find(
@@ -75,7 +75,7 @@ function refusedWrite(fault: InjectedFault, disk: WitnessReport, run: RunObserva
     : disk
 }
 
-function hasSucceededBetween(attempts: readonly Attempt[], fromMs: number, toMs: number): boolean {
+function hasSucceededBetween(attempts: readonly CallAttempt[], fromMs: number, toMs: number): boolean {
   return attempts.some(
     ({ outcome, callMs, returnMs }) => outcome === 'acknowledged' && callMs >= fromMs && returnMs <= toMs,
   )

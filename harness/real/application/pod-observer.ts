@@ -9,14 +9,14 @@ import { isPodReady, podCondition } from '../../../lib/api/core/pod-conditions.t
 import { pods } from '../../../lib/api/core/pod.ts'
 import { services } from '../../../lib/api/core/service.ts'
 import type { ContainerStatus, Event, Pod } from '../../../lib/api/types.ts'
-import type { ApiClient } from '../../../lib/client/index.ts'
+import type { ComponentClient } from '../../../lib/client/index.ts'
 import { clientOver } from '../../../cluster/library/clients/connection.ts'
 import type { ClusterInternals } from '../../../cluster/library/internals.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { sleep, withDeadline } from '../../../lib/platform/clock.ts'
 import { withAnySignal } from '../../../lib/platform/async/signals.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
-import type { PodState, TraceEvent } from '../../../lib/trace/events.ts'
+import type { PodStatusEvent, TraceEvent } from '../../../lib/trace/events.ts'
 import { describePod } from '../../../lib/trace/pod-sentences.ts'
 import type { ContainerCrash } from '../../checkers/application-record.ts'
 import { CrashLog, killedExitCode } from './crashes.ts'
@@ -55,13 +55,13 @@ interface BackOff {
 
 export class PodObserver {
   readonly #cluster: ClusterInternals
-  readonly #client: ApiClient
+  readonly #client: ComponentClient
   readonly #fieldSelector: string
   readonly #nowMs: () => number
   readonly #zeroWallMs: number
   readonly #crashLog: CrashLog
   readonly #events: TraceEvent[] = []
-  readonly #states = new Map<string, PodState>()
+  readonly #states = new Map<string, PodStatusEvent>()
   readonly #logs = new Map<string, PodLog>()
   readonly #tails = new Map<string, Tail>()
   /** By UID, the last state of each pod that has had a node. */
@@ -150,7 +150,7 @@ export class PodObserver {
     const options = { signal, timeoutMs: requestTimeoutMs, fieldSelector: this.#fieldSelector }
     try {
       const { items } = await this.#client.resource(pods).list(options)
-      const current = new Map(items.map((pod) => [podTarget(pod.metadata), stateOf(pod)]))
+      const current = new Map(items.map((pod) => [podTarget(pod.metadata), podStatusEventOf(pod)]))
       for (const name of new Set([...this.#states.keys(), ...current.keys()]))
         this.#noteState(
           name,
@@ -190,7 +190,7 @@ export class PodObserver {
     }
   }
 
-  #noteState(process: string, state: PodState): void {
+  #noteState(process: string, state: PodStatusEvent): void {
     if (JSON.stringify(state) === JSON.stringify(this.#states.get(process))) return
     this.#states.set(process, state)
     this.#add({ ...state, process, atMs: this.#nowMs() })
@@ -326,7 +326,9 @@ export class UnreadyPods extends Error {
   readonly backOffEndMs: number
 
   constructor(unready: readonly Pod[]) {
-    super(unready.map((pod) => `${podTarget(pod.metadata)} is ${describePod(stateOf(pod))}`).join('; '))
+    super(
+      unready.map((pod) => `${podTarget(pod.metadata)} is ${describePod(podStatusEventOf(pod))}`).join('; '),
+    )
     this.backOffEndMs = Math.max(...unready.flatMap(containersOf).map(backOffEndMsOf))
   }
 }
@@ -338,7 +340,7 @@ function backOffEndMsOf({ state, lastState }: ContainerStatus): number {
   return Date.parse(`${lastState?.terminated?.finishedAt}`) + delayMs || -Infinity
 }
 
-export function stateOf(pod: Pod): PodState {
+export function podStatusEventOf(pod: Pod): PodStatusEvent {
   const containers = containersOf(pod)
   const reasons = containers.flatMap(({ name, state, lastState, ready }) => {
     const end = state?.terminated ?? lastState?.terminated

@@ -6,12 +6,12 @@ import { pods } from '../../../lib/api/core/pod.ts'
 import { controllerOf } from '../../../lib/api/meta/owner.ts'
 import type { Pod } from '../../../lib/api/types.ts'
 import { warn } from '../../../lib/platform/node/warnings.ts'
-import { byName } from '../../../lib/trace/wording.ts'
+import { byNaturalOrder } from '../../../lib/trace/wording.ts'
 import { type ApplicationSite, ownAmong } from '../rollout/site.ts'
 import { podTarget } from './pod-observer.ts'
 import { changedSettingOf, type PodSettings, readPodSettings } from './pod-settings.ts'
 import { areComplete, findOutdatedPods, type OutdatedPod } from './revisions.ts'
-import { until } from './waiting.ts'
+import { waitForApplication } from './waiting.ts'
 
 export interface PodSelection extends Pick<ApplicationSite, 'belongings'> {
   readonly cluster: Cluster
@@ -39,7 +39,9 @@ export async function readPodsBefore(selection: PodSelection): Promise<PodsBefor
 export async function updatePods(selection: PodSelection, before?: PodsBefore): Promise<boolean> {
   const { cluster, selector } = selection
   const what = `the current revision on the pods of ${selector}`
-  const misconfigured = await until(cluster, what, () => findMisconfiguredPods(selection, before))
+  const misconfigured = await waitForApplication(cluster, what, () =>
+    findMisconfiguredPods(selection, before),
+  )
   const survey = async () => {
     const all = await selectedPods(selection)
     const outdated = [...(await findOutdatedPods(cluster.client, all))]
@@ -50,7 +52,7 @@ export async function updatePods(selection: PodSelection, before?: PodsBefore): 
     }
     return { all, outdated }
   }
-  let { outdated: left } = await until(cluster, what, survey)
+  let { outdated: left } = await waitForApplication(cluster, what, survey)
   const count = left.length
   const blocked = left.find(({ obstacle }) => obstacle)
   if (blocked) throw new Error(`cannot test ${selector}: ${describe(blocked)}; ${blocked.obstacle}`)
@@ -58,7 +60,7 @@ export async function updatePods(selection: PodSelection, before?: PodsBefore): 
     const formerCount = left.length
     const graceMs = 1000 * Math.max(...left.map(({ pod }) => pod.spec?.terminationGracePeriodSeconds ?? 0))
     const timeoutMs = graceMs + (clusterInternals.get(cluster)?.settings.timeoutMs ?? 0)
-    left = await until(
+    left = await waitForApplication(
       cluster,
       what,
       async () => {
@@ -106,7 +108,7 @@ async function deleteNext(
 ): Promise<void> {
   const candidates = outdated
     .filter(({ pod }) => isPodActive(pod))
-    .sort((a, b) => byName(`${b.pod.metadata.name}`, `${a.pod.metadata.name}`))
+    .sort((a, b) => byNaturalOrder(`${b.pod.metadata.name}`, `${a.pod.metadata.name}`))
   const isSettled = all?.every((pod) => isPodActive(pod) && isPodReady(pod))
   const next = candidates.find(({ pod, needsDeletion }) =>
     isPodReady(pod) ? needsDeletion && isSettled : needsDeletion || controllerOf(pod)?.kind === 'StatefulSet',

@@ -14,13 +14,13 @@ import type { Pod } from '../../../lib/api/types.ts'
 import { parseTarget } from '../../../lib/faults/active/fault-target.ts'
 import { Semaphore } from '../../../lib/platform/async/semaphore.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
-import { byName } from '../../../lib/trace/wording.ts'
+import { byNaturalOrder } from '../../../lib/trace/wording.ts'
 import { crashLines } from '../../report/run-text.ts'
 import { type ApplicationSite, clientKey, defaultSelector, ownAmong } from '../rollout/site.ts'
 import { CrashLog } from './crashes.ts'
-import { podNameLabel, podTarget, replicaKey, stateOf, UnreadyPods } from './pod-observer.ts'
+import { podNameLabel, podTarget, replicaKey, podStatusEventOf, UnreadyPods } from './pod-observer.ts'
 import { readPodsBefore, updatePods } from './pod-update.ts'
-import { until, untilClientWorks } from './waiting.ts'
+import { waitForApplication, untilClientWorks } from './waiting.ts'
 
 /** A pod. Its addresses work from the host, also while it is unready or partitioned, and after a restart. */
 export interface Replica {
@@ -62,7 +62,7 @@ interface Slot {
  */
 const turns = new WeakMap<Cluster, Semaphore>()
 
-export class Replicas {
+export class ApplicationReplicas {
   /** The nodes of the replicas, as the targets of faults. */
   readonly nodes: readonly string[]
   /**
@@ -74,19 +74,19 @@ export class Replicas {
   readonly #slots: readonly Slot[]
 
   /** Resolves when all replicas are ready and set up. @throws Error that says why they are not */
-  static deploy(deployment: Deployment): Promise<Replicas> {
-    return namingCrashes(deployment, () => Replicas.#deploy(deployment))
+  static deploy(deployment: Deployment): Promise<ApplicationReplicas> {
+    return namingCrashes(deployment, () => ApplicationReplicas.#deploy(deployment))
   }
 
-  static async #deploy(deployment: Deployment): Promise<Replicas> {
+  static async #deploy(deployment: Deployment): Promise<ApplicationReplicas> {
     const { cluster, manifests, selector } = deployment
     const before =
       manifests.length > 0 || deployment.chart
-        ? await until(cluster, 'the API', () => readPodsBefore(deployment))
+        ? await waitForApplication(cluster, 'the API', () => readPodsBefore(deployment))
         : undefined
     await deployment.install()
     await updatePods(deployment, before)
-    const found = await until(
+    const found = await waitForApplication(
       cluster,
       selector === defaultSelector ? 'the pods' : `the pods of ${selector}`,
       async () => requireReady(deployment, await activePods(deployment)),
@@ -98,7 +98,7 @@ export class Replicas {
       targets: new Set<string>(),
       pod,
     }))
-    const replicas = new Replicas(deployment, await Promise.all(slots))
+    const replicas = new ApplicationReplicas(deployment, await Promise.all(slots))
     await replicas.findPods()
     await replicas.#setUp()
     return replicas
@@ -107,7 +107,7 @@ export class Replicas {
   private constructor(deployment: Deployment, slots: readonly Slot[]) {
     this.#deployment = deployment
     this.#slots = slots
-    this.nodes = [...new Set(slots.map(({ node }) => `node/${node}`))].sort(byName)
+    this.nodes = [...new Set(slots.map(({ node }) => `node/${node}`))].sort(byNaturalOrder)
     this.renewsData =
       deployment.setup !== undefined ||
       slots.every(({ pod }) => this.#isInManifests(statefulSets.kind, controllerOf(pod)?.name))
@@ -145,7 +145,9 @@ export class Replicas {
     const { cluster, selector } = this.#deployment
     await namingCrashes(this.#deployment, async () => {
       if (await updatePods(this.#deployment))
-        await until(cluster, `the new pods of ${selector}`, () => this.requireReady().then(() => true))
+        await waitForApplication(cluster, `the new pods of ${selector}`, () =>
+          this.requireReady().then(() => true),
+        )
     })
   }
 
@@ -158,7 +160,7 @@ export class Replicas {
   }
 
   async #renew(): Promise<void> {
-    await until(this.#deployment.cluster, 'the API', () => this.findPods())
+    await waitForApplication(this.#deployment.cluster, 'the API', () => this.findPods())
     const replaceable = this.#slots.filter(
       ({ pod }) =>
         controllerOf(pod) ?? (this.renewsData && this.#isInManifests(pods.kind, pod.metadata.name)),
@@ -173,7 +175,7 @@ export class Replicas {
       const { volumes = [], nodeName } = slot.pod.spec ?? {}
       const wouldLoseData =
         volumes.some((one) => one.emptyDir) && !volumes.some((one) => one.persistentVolumeClaim)
-      const hasChanged = stateOf(slot.pod).restarts > 0 || nodeName !== slot.node
+      const hasChanged = podStatusEventOf(slot.pod).restarts > 0 || nodeName !== slot.node
       if (hasChanged && !wouldLoseData) await this.#replace([slot])
     }
   }
@@ -198,8 +200,8 @@ export class Replicas {
     )
     const oldUids = [...oldClaims, ...slots.map(({ pod }) => pod)].map(({ metadata }) => metadata.uid)
     try {
-      await until(cluster, 'the taints of the nodes', () => setTaints(cluster, true))
-      await until(cluster, 'the deletion of the previous pods and claims', async () => {
+      await waitForApplication(cluster, 'the taints of the nodes', () => setTaints(cluster, true))
+      await waitForApplication(cluster, 'the deletion of the previous pods and claims', async () => {
         let leftCount = 0
         for (const client of [claimClient, podClient])
           for (const { metadata } of (await client.list()).items) {
@@ -213,7 +215,7 @@ export class Replicas {
         return leftCount === 0
       })
       if (this.renewsData) await cluster.apply(...manifests)
-      await until(cluster, `the new pods of ${selector}`, async () => {
+      await waitForApplication(cluster, `the new pods of ${selector}`, async () => {
         const found = await this.findPods()
         for (const pod of found) await this.#admit(pod)
         // In a rolling replacement, only this pod must be ready. The others may be unready until their own
@@ -226,7 +228,7 @@ export class Replicas {
         return true
       })
     } finally {
-      await until(cluster, 'the removal of the taints', () => setTaints(cluster, false))
+      await waitForApplication(cluster, 'the removal of the taints', () => setTaints(cluster, false))
     }
   }
 
@@ -308,7 +310,7 @@ async function activePods(deployment: Deployment): Promise<readonly Pod[]> {
   const { items } = await cluster.client.resource(pods, namespace).list({ labelSelector: selector })
   return (await ownAmong(deployment, items))
     .filter((pod) => isPodActive(pod) && pod.metadata.labels?.[clientKey] === undefined)
-    .sort((a, b) => byName(`${a.metadata.name}`, `${b.metadata.name}`))
+    .sort((a, b) => byNaturalOrder(`${a.metadata.name}`, `${b.metadata.name}`))
 }
 
 /** @returns `found`. @throws Error unless those are all the pods that their owners want, and are ready */

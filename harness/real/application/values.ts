@@ -53,8 +53,8 @@ export class EarlierValues {
   /** `written` are the values of this run. Undefined if no read came before the faults. */
   judge(reads: ReplicaReads, written: Pick<ReadonlySet<string>, 'has'>): OtherValues | undefined {
     if (this.#first === undefined) return undefined
-    const atFirst = unionOf(this.#first)
-    const atLatest = unionOf(this.#latest ?? this.#first)
+    const atFirst = allReadValues(this.#first)
+    const atLatest = allReadValues(this.#latest ?? this.#first)
     // A value that only some replicas had may be a write without acknowledgement, which they may discard.
     const acknowledged = [...atFirst].filter((value) => this.#acknowledged.has(value))
     const earlier = [...new Set([...this.replicated, ...acknowledged])].filter((value) => !written.has(value))
@@ -68,7 +68,7 @@ export class EarlierValues {
       !atFirst.has(value) &&
       !wasIssued(value) &&
       (looksWritten(value) || !noise.has(patternOf(value)))
-    const found = unionOf(reads)
+    const found = allReadValues(reads)
     const kept = [...this.replicated].filter((value) => found.has(value) && !written.has(value))
     return {
       earlierCount: earlier.length,
@@ -84,7 +84,7 @@ export class EarlierValues {
   }
 }
 
-export function unionOf(reads: ReplicaReads): ReadonlySet<string> {
+export function allReadValues(reads: ReplicaReads): ReadonlySet<string> {
   return new Set([...reads.values()].flatMap((values) => [...values]))
 }
 

@@ -17,7 +17,7 @@ const patienceMs = 5_000
  * `waitFor` at a pace that leaves a starting application some CPU time. It does not sleep within the probe,
  * which would then write or read after the wait has timed out.
  */
-export function until<T>(
+export function waitForApplication<T>(
   cluster: Cluster,
   what: string,
   probe: () => Promise<T>,
@@ -32,7 +32,8 @@ export function until<T>(
 }
 
 /**
- * Like `until`, for the user's code while no fault is active. It gives up early if that code is at fault.
+ * Like `waitForApplication`, for the user's code while no fault is active. It gives up early if that code is
+ * at fault.
  * @throws ClientMistake
  */
 export function untilClientWorks<T>(cluster: Cluster, what: string, probe: () => Promise<T>) {
@@ -45,10 +46,13 @@ export function untilClientWorks<T>(cluster: Cluster, what: string, probe: () =>
       hopeless.abort(new ClientMistake(messageOf(error)))
     throw error
   }
-  return until(cluster, what, () => probe().catch(classify), { signal: hopeless.signal })
+  return waitForApplication(cluster, what, () => probe().catch(classify), { signal: hopeless.signal })
 }
 
-/** Like `until`, but gives up once the kubelet will not restart a crashed container before the timeout. */
+/**
+ * Like `waitForApplication`, but gives up once the kubelet will not restart a crashed container before the
+ * timeout.
+ */
 export function untilReplicasWork<T>(cluster: Cluster, what: string, probe: () => Promise<T>) {
   const internals = clusterInternals.get(cluster)
   const deadlineMs = internals ? internals.platform.clock.wallMs() + internals.settings.timeoutMs : Infinity
@@ -62,5 +66,5 @@ export function untilReplicasWork<T>(cluster: Cluster, what: string, probe: () =
       )
     throw cause
   }
-  return until(cluster, what, () => probe().catch(classify), { signal: hopeless.signal })
+  return waitForApplication(cluster, what, () => probe().catch(classify), { signal: hopeless.signal })
 }

@@ -5,10 +5,10 @@ import { withDeadline } from '../../../lib/platform/clock.ts'
 import { createNodeClock } from '../../../lib/platform/node/clock.ts'
 import { crashLines } from '../../report/run-text.ts'
 import type { ApplicationRun } from './application-run.ts'
-import { ClientMistake, errorText, isProgramError, requireUnchanged, valuesOf } from './client-results.ts'
-import type { Replica, Replicas } from './replicas.ts'
-import { EarlierValues, type ReplicaReads, unionOf } from './values.ts'
-import { until, untilClientWorks, untilReplicasWork } from './waiting.ts'
+import { ClientMistake, errorText, isProgramError, requireUnchanged, readValuesOf } from './client-results.ts'
+import type { Replica, ApplicationReplicas } from './replicas.ts'
+import { EarlierValues, type ReplicaReads, allReadValues } from './values.ts'
+import { waitForApplication, untilClientWorks, untilReplicasWork } from './waiting.ts'
 
 export interface ReplicaClient {
   /** Stores `value` through this replica, as `perform` of `Recorder.write` does. */
@@ -26,14 +26,17 @@ export interface StoreAccess {
 
 interface WriteTestParts {
   readonly cluster: Cluster
-  readonly replicas: Replicas
+  readonly replicas: ApplicationReplicas
   readonly run: ApplicationRun<unknown, unknown>
   readonly accesses: () => readonly StoreAccess[]
 }
 
 const readTimeoutMs = 10_000
 
-export function replicaAccesses(replicas: Replicas, client: ReplicaClient): readonly StoreAccess[] {
+export function replicaAccesses(
+  replicas: ApplicationReplicas,
+  client: ReplicaClient,
+): readonly StoreAccess[] {
   return replicas.current.map((replica) => ({
     name: replica.name,
     write: (value, signal) => client.write(replica, value, signal),
@@ -45,7 +48,7 @@ export class WriteTest {
   /** For each access, a function that writes a new value through it. */
   readonly writers: readonly (() => Promise<boolean>)[]
   readonly #cluster: Cluster
-  readonly #replicas: Replicas
+  readonly #replicas: ApplicationReplicas
   readonly #accesses: WriteTestParts['accesses']
   readonly #run: ApplicationRun<unknown, unknown>
   readonly #written = new Set<string>()
@@ -109,7 +112,7 @@ export class WriteTest {
 
   /** Makes the last read at once, for an application that is not expected to recover. */
   async readOnce(): Promise<void> {
-    const read = async (): Promise<Iterable<string>> => unionOf(await this.#read(readTimeoutMs))
+    const read = async (): Promise<Iterable<string>> => allReadValues(await this.#read(readTimeoutMs))
     // As in `finish`, the run has recorded the error.
     await this.#run.read(read).catch(() => {})
   }
@@ -117,7 +120,7 @@ export class WriteTest {
   /** The values that were acknowledged before this call, and that no replica has. None if the read fails. */
   async missingValues(): Promise<readonly string[]> {
     const acknowledged = [...this.#acknowledged.keys()]
-    const found = await this.#read(readTimeoutMs).then(unionOf, () => undefined)
+    const found = await this.#read(readTimeoutMs).then(allReadValues, () => undefined)
     return acknowledged.filter((value) => found?.has(value) === false)
   }
 
@@ -150,7 +153,7 @@ export class WriteTest {
   }
 
   async #requireAcknowledgedWrites(): Promise<true> {
-    const found = unionOf(await this.#readBeforeFaults())
+    const found = allReadValues(await this.#readBeforeFaults())
     const missing = [...this.#acknowledged].find(([value]) => !found.has(value))
     if (missing === undefined) return true
     throw new RangeError(
@@ -169,7 +172,7 @@ export class WriteTest {
     const earlier = this.#earlier.replicated
     const isKnown = (value: string): boolean => this.#written.has(value) || earlier.has(value)
     let differing: ReplicaReads | undefined
-    const agreement = until(this.#cluster, 'equal reads from all replicas', async () => {
+    const agreement = waitForApplication(this.#cluster, 'equal reads from all replicas', async () => {
       // The timeout grows with each attempt. A read that hangs is soon repeated, and a slow one gets more
       // time.
       const reads = await this.#read(readTimeoutMs + Math.round(this.#cluster.nowMs() - startMs)).catch(
@@ -178,7 +181,7 @@ export class WriteTest {
           throw error
         },
       )
-      const known = [...unionOf(reads)].filter(isKnown)
+      const known = [...allReadValues(reads)].filter(isKnown)
       differing = reads
       return [...reads.values()].every((own) => known.every((value) => own.has(value))) && reads
     })
@@ -188,7 +191,7 @@ export class WriteTest {
       return differing
     })
     this.#run.noteOtherValues(this.#earlier.judge(last, this.#written))
-    return [...unionOf(last)].filter((value) => this.#written.has(value))
+    return [...allReadValues(last)].filter((value) => this.#written.has(value))
   }
 
   async #read(timeoutMs: number): Promise<ReplicaReads> {
@@ -202,7 +205,7 @@ export class WriteTest {
       ).catch((cause: unknown) => {
         throw new Error(`cannot read ${access.name}: ${errorText(cause)}`, { cause })
       })
-      const values = valuesOf(found)
+      const values = readValuesOf(found)
       requireUnchanged(values, this.#written)
       reads.set(access.name, new Set(values))
     }

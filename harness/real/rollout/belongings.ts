@@ -3,7 +3,7 @@
  * belongs to the application only if it was installed, or if its chain of controllers leads to one that was.
  */
 import type { ClusterInternals } from '../../../cluster/library/internals.ts'
-import { deleteObjects, findObject, type NamedObject } from '../../../cluster/library/manifests.ts'
+import { deleteObjects, findStoredObject, type NamedObject } from '../../../cluster/library/manifests.ts'
 import type { Cluster } from '../../../cluster/library/types.ts'
 import { deployments } from '../../../lib/api/apps/deployment.ts'
 import { statefulSets } from '../../../lib/api/apps/stateful-set.ts'
@@ -58,7 +58,7 @@ export class Belongings {
     for (const object of objects.filter((one) => !this.#objects.has(keyOf(one)))) {
       const { kind, metadata } = object
       if (kind === namespaces.kind && metadata.name === this.#namespace) continue
-      if (await findObject(this.#cluster.client, object))
+      if (await findStoredObject(this.#cluster.client, object))
         throw new Error(
           `the cluster already has the ${kind} ${metadata.name}; delete it, or test on a new cluster`,
         )
@@ -81,7 +81,7 @@ export class Belongings {
     const { apiVersion, kind, name, uid } = reference
     const known = this.#controllers.get(uid)
     if (known !== undefined) return known
-    const owner = await findObject(this.#cluster.client, {
+    const owner = await findStoredObject(this.#cluster.client, {
       apiVersion,
       kind,
       metadata: { name, namespace: this.#namespace },
@@ -103,7 +103,7 @@ export class Belongings {
     )
     await this.#release?.uninstall()
     for (const object of [...this.#objects.values()].reverse())
-      if (await findObject(this.#cluster.client, object))
+      if (await findStoredObject(this.#cluster.client, object))
         await deleteObjects(this.#cluster.client, [object]).catch(unlessGone)
     await this.#until(async () => {
       const leftPods = await ownPods()

@@ -6,8 +6,8 @@ import { pods } from '../../../lib/api/core/pod.ts'
 import { isConditionTrue } from '../../../lib/api/meta/conditions.ts'
 import type { Container, Volume } from '../../../lib/api/types.ts'
 import { describePod } from '../../../lib/trace/pod-sentences.ts'
-import { stateOf } from '../application/pod-observer.ts'
-import { until } from '../application/waiting.ts'
+import { podStatusEventOf } from '../application/pod-observer.ts'
+import { waitForApplication } from '../application/waiting.ts'
 import type { ExecRequest } from './pod-exec.ts'
 import { type ApplicationSite, clientKey, podsAt } from './site.ts'
 
@@ -71,9 +71,9 @@ export async function startClientPod(site: ApplicationSite, spec: ClientPodSpec)
       { apiVersion: 'v1', kind: 'ConfigMap', metadata, binaryData },
       { apiVersion: 'v1', kind: 'Pod', metadata, spec: podSpec },
     )
-    await until(cluster, "the clients' pod", async () => {
+    await waitForApplication(cluster, "the clients' pod", async () => {
       const pod = await podClient.get(name)
-      if (!isPodReady(pod)) throw new Error(`${name} is ${describePod(stateOf(pod))}`)
+      if (!isPodReady(pod)) throw new Error(`${name} is ${describePod(podStatusEventOf(pod))}`)
       return true
     })
   } catch (error) {

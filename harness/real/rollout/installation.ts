@@ -1,6 +1,6 @@
 /** Installs an application from a Helm chart and manifests, and upgrades it. */
 import { basename, resolve } from 'node:path'
-import { findObject, pathOf, readManifests } from '../../../cluster/library/manifests.ts'
+import { findStoredObject, pathOf, readManifests } from '../../../cluster/library/manifests.ts'
 import type { Manifest } from '../../../cluster/library/types.ts'
 import { codeOf, messageOf } from '../../../lib/platform/assert.ts'
 import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
@@ -41,7 +41,7 @@ export class Installation {
     const { cluster, internals, namespace, belongings } = this.#site
     if (!hasContent(content)) return
     const object = { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace } }
-    const createsNamespace = namespace !== 'default' && !(await findObject(cluster.client, object))
+    const createsNamespace = namespace !== 'default' && !(await findStoredObject(cluster.client, object))
     await belongings?.begin({ createsNamespace })
     if (createsNamespace) await cluster.apply(object)
     if (content.chart !== undefined && belongings) {

@@ -7,7 +7,7 @@ import { recordSignalsAnnotation, signalReasons } from '../../../lib/api/core/te
 import { endpointSlices } from '../../../lib/api/discovery/endpoint-slice.ts'
 import type { EndpointSlice, Pod } from '../../../lib/api/persisted.ts'
 import type { Event } from '../../../lib/api/types.ts'
-import { type ApiClient, createInformers } from '../../../lib/client/index.ts'
+import { type ComponentClient, createInformers } from '../../../lib/client/index.ts'
 import type { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import type { ContainerStop, OpenSpan, PodLife } from '../../../lib/trace/step-chart.ts'
 import { replicaKey } from '../application/pod-observer.ts'
@@ -16,7 +16,7 @@ import { type ApplicationSite, ownAmong } from './site.ts'
 /** The times are those at which the watches delivered the changes, because the API has only whole seconds. */
 export class PodLives {
   readonly #site: ApplicationSite
-  readonly #client: ApiClient
+  readonly #client: ComponentClient
   readonly #nowMs: () => number
   /** By UID. */
   readonly #lives = new Map<string, PodLife>()

@@ -9,8 +9,8 @@ import { messageOf } from '../../../lib/platform/assert.ts'
 import { DeadlineExceeded } from '../../../lib/platform/clock.ts'
 import { NetworkError } from '../../../lib/platform/network.ts'
 import { describePod } from '../../../lib/trace/pod-sentences.ts'
-import { counted, duration } from '../../../lib/trace/wording.ts'
-import { stateOf } from '../application/pod-observer.ts'
+import { counted, describeDuration } from '../../../lib/trace/wording.ts'
+import { podStatusEventOf } from '../application/pod-observer.ts'
 import type { Replica } from '../application/replicas.ts'
 import { type CheckedPod, checkPods, describeChecks, type PodCheck } from './pod-checks.ts'
 import { type ApplicationSite, podsAt } from './site.ts'
@@ -52,7 +52,7 @@ export async function untilNoHoldup(
     if (!holdup.isBlocked) movingMs = cluster.nowMs()
     if (cluster.nowMs() >= deadlineMs) throw new StepStuck(holdup.reason)
     if (cluster.nowMs() - movingMs >= blockedMsMax)
-      throw new StepStuck(`${holdup.reason} (nothing has changed for ${duration(blockedMsMax)})`)
+      throw new StepStuck(`${holdup.reason} (nothing has changed for ${describeDuration(blockedMsMax)})`)
     await cluster.sleep(pollMs)
   }
 }
@@ -125,5 +125,5 @@ async function failedCheckOf(site: CheckedSite, pods: readonly Pod[]): Promise<s
 }
 
 function describeUnsettled(pod: Pod): string {
-  return `${pod.metadata.name} is ${describePod(stateOf(pod))}`
+  return `${pod.metadata.name} is ${describePod(podStatusEventOf(pod))}`
 }

@@ -5,7 +5,7 @@ import { isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
 import type { Pod } from '../../../lib/api/persisted.ts'
 import type { ApiObject } from '../../../lib/client/index.ts'
-import { byName } from '../../../lib/trace/wording.ts'
+import { byNaturalOrder } from '../../../lib/trace/wording.ts'
 import type { Belongings } from './belongings.ts'
 
 /** The label of the clients' pod, and the key of the taint of a node that is reserved for that pod. */
@@ -36,5 +36,5 @@ export async function podsAt(site: ApplicationSite): Promise<readonly Pod[]> {
   const { items } = await internals.client.resource(pods, namespace).list({ labelSelector: selector })
   return (await ownAmong(site, items))
     .filter((pod) => !isPodTerminal(pod) || pod.metadata.deletionTimestamp !== undefined)
-    .sort((a, b) => byName(a.metadata.name, b.metadata.name))
+    .sort((a, b) => byNaturalOrder(a.metadata.name, b.metadata.name))
 }

@@ -10,7 +10,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { pid as ownPid } from 'node:process'
 import { type Clock, sleep } from '../../../lib/platform/clock.ts'
-import type { Span } from '../../../lib/trace/trace.ts'
+import type { TimeSpan } from '../../../lib/trace/trace.ts'
 
 const sampleMs = 1_000
 /** A thread is starved if, in one sample, it has waited this long, and this many times as long as it ran. */
@@ -28,7 +28,7 @@ export interface ThreadTimes {
 /** Calls `onStarved` with each period, on the clock `nowMs`, until `signal` aborts. */
 export async function measureStarvation(
   options: { readonly clock: Clock; readonly clusterDirectory: string; nowMs(): number },
-  onStarved: (span: Span) => void,
+  onStarved: (span: TimeSpan) => void,
   signal: AbortSignal,
 ): Promise<void> {
   const { clock, clusterDirectory, nowMs } = options

@@ -69,7 +69,7 @@ export async function plannedSteps(
   if (isSchedule(plan)) {
     await requireTargets(site, plan)
     return {
-      steps: [{ label: 'the schedule', ...withoutContent(plan), limits: limitsOf(clients, plan, {}) }],
+      steps: [{ label: 'the schedule', ...withoutContent(plan), limits: stepLimitsOf(clients, plan, {}) }],
       notes: [],
     }
   }
@@ -91,7 +91,7 @@ export async function plannedSteps(
     return {
       label,
       ...withoutContent(faults),
-      limits: limitsOf(clients, faults, { ...plan.expect, ...expect }),
+      limits: stepLimitsOf(clients, faults, { ...plan.expect, ...expect }),
     }
   })
   await requireTargets(
@@ -106,7 +106,7 @@ export function isSchedule(plan: StepPlan | Schedule): plan is Schedule {
 }
 
 /** A crash or a partition may fail requests, so only a planned disruption has a limit on them by default. */
-export function limitsOf(
+export function stepLimitsOf(
   clients: StepsRecord['clients'],
   faults: Schedule,
   given: Partial<StepLimits>,

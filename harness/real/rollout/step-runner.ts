@@ -4,7 +4,7 @@ import { isPodTerminating } from '../../../lib/api/core/pod-conditions.ts'
 import type { Schedule } from '../../../lib/faults/fault.ts'
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import { sleep } from '../../../lib/platform/clock.ts'
-import type { Span } from '../../../lib/trace/trace.ts'
+import type { TimeSpan } from '../../../lib/trace/trace.ts'
 import type { StepLimits, StepRecord, StepsRecord } from '../../checkers/steps/step-record.ts'
 import { describeErrors, stepResultsOf } from '../../checkers/steps/step-results.ts'
 import { stepLine } from '../../report/step-text.ts'
@@ -23,7 +23,7 @@ import {
 } from './settling.ts'
 import { podsAt } from './site.ts'
 import { measureStarvation } from './starvation.ts'
-import { limitsOf, type PlannedStep, type StepPlan } from './step-plan.ts'
+import { stepLimitsOf, type PlannedStep, type StepPlan } from './step-plan.ts'
 
 type SteppedRun = Pick<ApplicationRun<unknown, unknown>, 'nowMs' | 'attempts' | 'play'>
 
@@ -52,7 +52,7 @@ export class StepRunner {
   readonly #lagMs: number
   readonly #lives: PodLives
   readonly #steps: OpenStep[] = []
-  readonly #starved: Span[] = []
+  readonly #starved: TimeSpan[] = []
   readonly #notes: string[] = []
 
   constructor(site: CheckedSite, run: SteppedRun, clients: StepClients, plan: StepPlan) {
@@ -116,7 +116,7 @@ export class StepRunner {
     const { cluster } = this.#site
     const { gapMs = 0, expect = {}, onProgress } = this.#plan
     this.#notes.push(...planned.notes)
-    const baseline = this.#begin('no step', [], limitsOf(this.#clients.kind, [], expect))
+    const baseline = this.#begin('no step', [], stepLimitsOf(this.#clients.kind, [], expect))
     await cluster.sleep(Math.max(baselineMs, gapMs))
     baseline.tookMs = this.#run.nowMs() - baseline.startMs
     await this.#end(baseline)

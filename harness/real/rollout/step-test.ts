@@ -4,13 +4,13 @@
 import { services } from '../../../lib/api/core/service.ts'
 import type { Schedule } from '../../../lib/faults/fault.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
-import type { Attempt } from '../../checkers/application-record.ts'
+import type { CallAttempt } from '../../checkers/application-record.ts'
 import type { Run } from '../../checkers/run.ts'
 import { describeErrors } from '../../checkers/steps/step-results.ts'
 import { ApplicationRun } from '../application/application-run.ts'
 import { replicaKey } from '../application/pod-observer.ts'
 import type { RecorderOptions } from '../application/recorder.ts'
-import type { Replicas } from '../application/replicas.ts'
+import type { ApplicationReplicas } from '../application/replicas.ts'
 import { untilClientWorks } from '../application/waiting.ts'
 import {
   type ReplicaClient,
@@ -41,7 +41,7 @@ export type PodClient = RecorderOptions &
 
 export interface TestedApplication {
   readonly site: CheckedSite
-  readonly replicas: Replicas
+  readonly replicas: ApplicationReplicas
   readonly disruptions: Disruptions
   /** The acknowledged values of all tests so far. */
   readonly acknowledged: Set<string>
@@ -223,8 +223,8 @@ async function startHttp(
   programs: PodProgram[],
 ): Promise<StartedClients> {
   const zeroWallMs = site.internals.platform.clock.wallMs() - run.nowMs()
-  const early: Attempt[] = []
-  let note = (attempt: Attempt): unknown => early.push(attempt)
+  const early: CallAttempt[] = []
+  let note = (attempt: CallAttempt): unknown => early.push(attempt)
   const onSample = ([client, callMs, returnMs, count, error]: HttpSample): void => {
     const outcome = error === undefined ? 'acknowledged' : 'failed'
     const hasResponse = error === undefined || error.startsWith('HTTP')

@@ -5,7 +5,7 @@
 import { isOfKind } from '../../../lib/faults/active/fault-target.ts'
 import { pick, type Random } from '../../../lib/platform/random.ts'
 import type { Injection } from '../../../lib/faults/fault.ts'
-import { between, optional, type Rule, record } from '../../workloads/scenario-rules.ts'
+import { between, optional, type ValueRule, recordRule } from '../../workloads/scenario-rules.ts'
 import type { Simulation } from '../run/simulation.ts'
 
 /** The percentage of requests or events that each fault affects. */
@@ -32,7 +32,7 @@ const names: readonly Name[] = ['lose', 'hold', 'lag', 'expire', 'refuse', 'race
 
 export const noRequestFaults: RequestFaultRates = { lose: 0, hold: 0, lag: 0, expire: 0, refuse: 0 }
 
-export const ratesRule: Rule = record({
+export const ratesRule: ValueRule = recordRule({
   ...Object.fromEntries(names.map((name) => [name, between(0, 100)])),
   race: optional(between(0, 100)),
   stall: optional(between(0, 100)),

@@ -1,8 +1,10 @@
-/** The `Target` of the simulation: applies each kind of fault to a process, its machine or its links. */
+/**
+ * The `InjectionTarget` of the simulation: applies each kind of fault to a process, its machine or its links.
+ */
 import { type FaultEffect, isAppliedBy, type KindOf } from '../../../lib/faults/fault.ts'
-import { type Link, linksOf } from '../../../lib/faults/links.ts'
+import { type NetworkLink, linksOf } from '../../../lib/faults/links.ts'
 import { Nemesis } from '../../../lib/faults/nemesis.ts'
-import { type Target, UnsupportedFault } from '../../../lib/faults/target.ts'
+import { type InjectionTarget, UnsupportedFault } from '../../../lib/faults/target.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import type { Simulation } from '../run/simulation.ts'
 import type { Slot } from '../run/slot.ts'
@@ -69,7 +71,7 @@ export function createNemesis(parts: SimParts): Nemesis {
   })
 }
 
-function simTarget(parts: SimParts): Target {
+function simTarget(parts: SimParts): InjectionTarget {
   const { simulation } = parts
   const overrides = new Overrides()
   return {
@@ -155,7 +157,7 @@ function impairLinks(fault: FaultEffect, site: FaultSite): Removal {
  */
 function impairLink(
   fault: FaultEffect,
-  [from, to]: Link,
+  [from, to]: NetworkLink,
   { simulation, store, overrides }: FaultSite,
 ): Removal {
   const { links } = simulation.world.network

@@ -3,7 +3,7 @@ import type { Mix } from '../../workloads/life/events.ts'
 import type { BaseScenario, Layer } from './layer.ts'
 import { preloadSupervisor } from './life/host/preload.ts'
 
-export interface LayerEntry {
+export interface SimLayerEntry {
   /** The value of `--layer`, and the `scope` of its scenarios. */
   readonly name: string
   readonly summary: string
@@ -14,7 +14,7 @@ export interface LayerEntry {
   readonly load: () => Promise<Layer>
 }
 
-export const layers: readonly LayerEntry[] = [
+export const simLayers: readonly SimLayerEntry[] = [
   {
     name: 'raft',
     summary: "Raft's core on models of its disk and network",
@@ -116,10 +116,10 @@ async function loadLife(mix: Mix): Promise<Layer> {
 }
 
 /** @throws RangeError */
-export function layerNamed(name: unknown, what: string = 'the layer'): LayerEntry {
-  const found = layers.find((layer) => layer.name === name)
+export function layerNamed(name: unknown, what: string = 'the layer'): SimLayerEntry {
+  const found = simLayers.find((layer) => layer.name === name)
   if (found) return found
-  const names = layers.map((layer) => layer.name).join(', ')
+  const names = simLayers.map((layer) => layer.name).join(', ')
   throw new RangeError(`${what} must be one of ${names}, found ${JSON.stringify(name) ?? 'nothing'}`)
 }
 

@@ -5,8 +5,8 @@
 import type { SimDisk } from '../../../lib/platform/sim/index.ts'
 import {
   decodeSegmentHeader,
-  frameAt,
-  frameHeaderBytes,
+  readFrameAt,
+  walFrameHeaderBytes,
   segmentHeaderBytes,
 } from '../../../raft/wal/frame.ts'
 import { decodeRecords, type WalRecord } from '../../../raft/wal/records.ts'
@@ -67,9 +67,9 @@ export class DurableLog {
     const bytes = this.#disk.durableBytes(segment.path)
     if (!bytes) return
     for (
-      let frame = frameAt(bytes, segment.position, segment.salt);
+      let frame = readFrameAt(bytes, segment.position, segment.salt);
       frame;
-      frame = frameAt(bytes, frame.end, segment.salt)
+      frame = readFrameAt(bytes, frame.end, segment.salt)
     ) {
       for (const record of decodeRecords(frame.payload)) {
         records.push(record)
@@ -77,7 +77,7 @@ export class DurableLog {
           this.#lastIndexes.set(segment.path, record.prev.index + record.entries.length)
       }
       this.#beforeLast = this.#last
-      this.#last = { path: segment.path, position: segment.position + frameHeaderBytes }
+      this.#last = { path: segment.path, position: segment.position + walFrameHeaderBytes }
       segment.position = frame.end
     }
   }
@@ -86,7 +86,7 @@ export class DurableLog {
   #enterNextSegment(): boolean {
     const bytes = this.#disk.durableBytes(this.#nextPath)
     const result = bytes && decodeSegmentHeader(bytes)
-    if (!bytes || !result?.ok || !frameAt(bytes, segmentHeaderBytes, result.header.salt)) return false
+    if (!bytes || !result?.ok || !readFrameAt(bytes, segmentHeaderBytes, result.header.salt)) return false
     const sequence = this.#segment.sequence + 1
     this.#segment = { sequence, salt: result.header.salt, path: this.#nextPath, position: segmentHeaderBytes }
     this.#nextPath = segmentPath(this.#directory, sequence + 1)

@@ -1,7 +1,7 @@
 /** Passes each step of a Raft member to the oracles, fires its triggers and samples it for the report. */
 import type { MemberSample } from '../../checkers/run.ts'
 import type { Simulation } from '../run/simulation.ts'
-import { type MemberState, RaftSafety, type Step } from '../../../raft/model/safety.ts'
+import { type ObservedMemberState, RaftSafety, type MemberTransition } from '../../../raft/model/safety.ts'
 import { Refinement } from './refinement.ts'
 import type { Violate } from '../../checkers/verdict.ts'
 
@@ -20,7 +20,7 @@ export class RaftObserver {
     this.#refinement = new Refinement(violate)
   }
 
-  observe(step: Step): void {
+  observe(step: MemberTransition): void {
     const { name, before, after } = step
     this.safety.observe(step)
     this.#refinement.observe(step)
@@ -47,7 +47,7 @@ export class RaftObserver {
 /** Sorts the leader first. Without a leader, the member with the highest term is most likely the next one. */
 export function rankMembers(
   names: readonly string[],
-  members: ReadonlyMap<string, { readonly status: MemberState | undefined }>,
+  members: ReadonlyMap<string, { readonly status: ObservedMemberState | undefined }>,
 ): readonly string[] {
   const rankOf = (name: string): number => {
     const status = members.get(name)?.status
@@ -56,7 +56,10 @@ export function rankMembers(
   return names.toSorted((a, b) => rankOf(b) - rankOf(a))
 }
 
-function fireTriggers(simulation: Simulation, { name, before, after, records, sent }: Step): void {
+function fireTriggers(
+  simulation: Simulation,
+  { name, before, after, records, sent }: MemberTransition,
+): void {
   if (!before) return
   if (after.role === 'leader' && before.role !== 'leader') simulation.fire('became-leader', name)
   if (after.role === 'leader' && after.commitIndex > before.commitIndex) simulation.fire('committed', name)

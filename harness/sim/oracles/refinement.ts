@@ -1,20 +1,20 @@
 /** Validates every step of the simulated members against the model of Raft in `harness/spec`. */
-import { initialState, type State } from '../../spec/raft-model.ts'
-import { follow } from '../../spec/trace.ts'
-import type { Step } from '../../../raft/model/safety.ts'
+import { initialSpecState, type SpecState } from '../../spec/raft-model.ts'
+import { followObservation } from '../../spec/trace.ts'
+import type { MemberTransition } from '../../../raft/model/safety.ts'
 
 export class Refinement {
   readonly #violate: (checker: string, message: string) => void
-  #state: State = initialState
+  #state: SpecState = initialSpecState
 
   constructor(violate: (checker: string, message: string) => void) {
     this.#violate = violate
   }
 
-  observe(step: Step): void {
+  observe(step: MemberTransition): void {
     if (isStuttering(step)) return
     const { name, before, after, records, checkpointIndex, sent } = step
-    const next = follow(this.#state, {
+    const next = followObservation(this.#state, {
       server: after.id,
       hardStates: records.filter((record) => record.type === 'hard-state').map((record) => record.hardState),
       entries: records.filter((record) => record.type === 'entries').flatMap((record) => record.entries),
@@ -31,7 +31,7 @@ export class Refinement {
 }
 
 /** Whether a step leaves the model's state unchanged, as most do. */
-function isStuttering({ before, after, records, sent }: Step): boolean {
+function isStuttering({ before, after, records, sent }: MemberTransition): boolean {
   const isSame =
     after.role === before?.role &&
     after.commitIndex === before.commitIndex &&

@@ -6,13 +6,13 @@ import { crc32c } from '../../../lib/platform/encoding/crc32c.ts'
 import type { KeyValue } from '../../../store/client/index.ts'
 import type { StoreMember } from '../../../store/index.ts'
 import { encodeMetadata } from '../../../store/machine/metadata.ts'
-import { isTombstone, toKeyValue } from '../../../store/mvcc/record.ts'
+import { isTombstone, decodeKeyValue } from '../../../store/mvcc/record.ts'
 import type { Violate } from '../../checkers/verdict.ts'
 
 /** For a deletion, `kv` has only key and `modRevision`. */
 type ChangeListener = (kv: KeyValue, isDeleted: boolean) => void
 
-export class Replicas {
+export class ReplicaOracle {
   readonly #violate: Violate
   /** By applied index, the digest of the first member that reached that index. */
   readonly #digests = new Map<number, { readonly name: string; readonly digest: number }>()
@@ -55,7 +55,7 @@ export class Replicas {
     while (this.#listeners.length > 0 && this.#revision < revision) {
       this.#revision += 1
       for (const { record } of machine.changesAt(this.#revision).changes)
-        for (const listener of this.#listeners) listener(toKeyValue(record), isTombstone(record))
+        for (const listener of this.#listeners) listener(decodeKeyValue(record), isTombstone(record))
     }
   }
 }

@@ -1,5 +1,5 @@
 /** Collects what the processes of a simulation record, and keeps all of it only near the violation. */
-import { isElectionMessage, type MemberState, type TraceEvent } from '../../../lib/trace/events.ts'
+import { isElectionMessage, type TracedMemberState, type TraceEvent } from '../../../lib/trace/events.ts'
 import { merged } from '../../../lib/trace/records.ts'
 import type { EventRecord } from '../../../lib/trace/trace.ts'
 import { countBefore } from '../../checkers/sorted.ts'
@@ -38,7 +38,7 @@ export class EventLog {
  * real cluster would have recorded.
  */
 function electionsIn(events: readonly TraceEvent[]): readonly TraceEvent[] {
-  const states = new Map<string, MemberState>()
+  const states = new Map<string, TracedMemberState>()
   const isKept = (event: TraceEvent): boolean => {
     if (event.type !== 'raft') return true
     const { process, state, reasons, sent, received } = event

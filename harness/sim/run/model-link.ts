@@ -13,7 +13,7 @@ const holdsMs = [3, 3, 20, 20, 150, 1200, 11_000]
 const lagsMs = [5, 5, 50, 400, 2000]
 const stallPollMs = 100
 
-export interface Call<T> {
+export interface ModelCall<T> {
   /** Runs on the server, at one instant. */
   readonly serve: () => T
   readonly timeoutMs: number
@@ -37,7 +37,7 @@ export class ModelLink {
   }
 
   /** Sends a request to the model. The request can take effect even after its caller has given up or died. */
-  call<T>({ serve, timeoutMs, signal, lost }: Call<T>): Promise<T> {
+  call<T>({ serve, timeoutMs, signal, lost }: ModelCall<T>): Promise<T> {
     const { process, faults } = this
     const { loop } = this.#simulation.world
     if (signal?.aborted) return Promise.reject(signal.reason)

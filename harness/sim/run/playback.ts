@@ -2,21 +2,21 @@
  * What all layers above the store share: users who perform the scenario's actions, the invariants on the log,
  * and the wait for convergence.
  */
-import type { ApiClient } from '../../../lib/client/index.ts'
-import type { ApiBackend, Origin, Write } from '../../../lib/client/model/api-backend.ts'
+import type { ComponentClient } from '../../../lib/client/index.ts'
+import type { ApiBackend, RequestOrigin, ApiWrite } from '../../../lib/client/model/api-backend.ts'
 import type { ObjectLog } from '../../../lib/client/model/object-log.ts'
 import { observeDecisions } from '../../../lib/platform/instrumentation/decisions.ts'
 import type { Log } from '../../../lib/platform/log.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
-import { describeChange } from '../../../lib/trace/objects.ts'
-import type { Decision } from '../../checkers/invariants/irreversible.ts'
+import { describeObjectChange } from '../../../lib/trace/objects.ts'
+import type { DecisionStart } from '../../checkers/invariants/irreversible.ts'
 import { findWork, monitorInvariants } from '../../checkers/invariants/monitor.ts'
 import { seconds } from '../../report/run-text.ts'
-import type { Action } from '../../workloads/actions.ts'
+import type { UserAction } from '../../workloads/actions.ts'
 import type { UserContext } from '../../workloads/user.ts'
 import { Users } from '../../workloads/users.ts'
-import type { Problem, Simulation } from './simulation.ts'
+import type { UnmetCondition, Simulation } from './simulation.ts'
 import { WriteTracker } from './write-tracker.ts'
 import type { Violate } from '../../checkers/verdict.ts'
 
@@ -40,22 +40,24 @@ export const namespacePrefix = 'team-'
 
 export interface PlaybackOptions extends Pick<UserContext, 'nodes' | 'guests'> {
   readonly objects: ObjectLog
-  readonly actions: readonly Action[]
-  readonly clients: readonly ApiClient[]
+  readonly actions: readonly UserAction[]
+  readonly clients: readonly ComponentClient[]
   /** The running components, by the names of their invariants. */
   readonly components: readonly string[]
   /** The time before which every change has reached every cache. */
   readonly horizonMs: () => number
 }
 
-export class Playback {
+export class ActionPlayback {
   readonly writes: WriteTracker
   readonly #simulation: Simulation
   readonly #options: PlaybackOptions
   readonly #users: Users
-  /** The current `Decision` of each reconcile, by its signal, and that of each sent write, by its origin. */
-  readonly #decisions = new WeakMap<AbortSignal | Origin, Decision>()
-  readonly #checkRequest: (write: Write) => void
+  /**
+   * The current `DecisionStart` of each reconcile, by its signal, and that of each sent write, by its origin.
+   */
+  readonly #decisions = new WeakMap<AbortSignal | RequestOrigin, DecisionStart>()
+  readonly #checkRequest: (write: ApiWrite) => void
   #phase: 'setting up' | 'acting' | 'finishing' | 'done' = 'setting up'
 
   constructor(simulation: Simulation, options: PlaybackOptions) {
@@ -76,7 +78,7 @@ export class Playback {
         simulation.world.log(
           'objects',
           `at ${seconds(change.atMs)}`,
-          describeChange(change).replace('\n', ' '),
+          describeObjectChange(change).replace('\n', ' '),
         )
     })
     options.objects.onChange(({ kind, key }) => {
@@ -125,7 +127,7 @@ export class Playback {
    * Resolves when no user and no component has anything left to do, and `findMore` finds no problem.
    * `findWork` asks each invariant what its component has yet to do.
    */
-  async converge(findMore: () => Problem | Promise<Problem> = () => undefined): Promise<void> {
+  async converge(findMore: () => UnmetCondition | Promise<UnmetCondition> = () => undefined): Promise<void> {
     const { objects, components } = this.#options
     const workOf = (names: readonly string[]) =>
       findWork(objects, names, this.#simulation.outside.clock.wallMs())

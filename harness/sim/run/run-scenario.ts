@@ -11,20 +11,20 @@ import type { Clock } from '../../../lib/platform/clock.ts'
 import type { StoreClient } from '../../../store/client/index.ts'
 import { checkHistory } from '../../checkers/check-history.ts'
 import { mergeVerdicts, verdictOf } from '../../checkers/verdict.ts'
-import { Workload } from '../../history/workload.ts'
+import { StoreWorkload } from '../../history/workload.ts'
 import type { LayerRunOptions, SimResult } from '../layers/layer.ts'
 import type { Plane } from '../layers/plane/plane.ts'
-import type { Scenario } from '../scenarios/scenario.ts'
+import type { SimScenario } from '../scenarios/scenario.ts'
 import { type Observations, Simulation } from './simulation.ts'
 import { BackupClient } from '../layers/store/backup-client.ts'
-import { StoreCluster } from '../layers/store/cluster.ts'
+import { SimStoreCluster } from '../layers/store/cluster.ts'
 import { ElectionClient } from '../layers/store/election-client.ts'
 import { playEnding } from '../layers/store/endings.ts'
 import { FeatureClient } from '../layers/store/feature-client.ts'
 import { throughGateway } from '../layers/store/gateway-network.ts'
 import { keepLease } from '../layers/store/lease-keeper.ts'
 import { contendForLock } from '../layers/store/lock-client.ts'
-import { Operator } from '../layers/store/operator.ts'
+import { StoreOperator } from '../layers/store/operator.ts'
 import { checkRetention } from '../layers/store/retention-client.ts'
 import { TokenClient } from '../layers/store/token-client.ts'
 import { createNemesis } from '../faults/sim-target.ts'
@@ -32,7 +32,7 @@ import { createNemesis } from '../faults/sim-target.ts'
 const firstCheckMs = 750
 const recoverWithinMs = 30_000
 
-export interface RunOptions extends LayerRunOptions {
+export interface ScenarioRunOptions extends LayerRunOptions {
   /** An additional client. Any error that it throws is a violation. */
   readonly task?: (context: { readonly store: StoreClient; readonly clock: Clock }) => Promise<void>
   readonly trace?: Simulation['trace']
@@ -40,21 +40,21 @@ export interface RunOptions extends LayerRunOptions {
 
 interface Parts {
   readonly simulation: Simulation
-  readonly store: StoreCluster
+  readonly store: SimStoreCluster
   /** The simulated administrator, who adds and removes members, for example. */
-  readonly operator: Operator
+  readonly operator: StoreOperator
   /** Injects the faults of the schedule. */
   readonly nemesis: Nemesis
   /** The clients whose history is recorded and checked. */
-  readonly workload: Workload
+  readonly workload: StoreWorkload
   /** The Kubernetes components. Undefined if the store runs alone. */
   readonly plane: Plane | undefined
 }
 
 export async function runScenario(
-  scenario: Scenario,
-  options: RunOptions = {},
-): Promise<SimResult<Scenario>> {
+  scenario: SimScenario,
+  options: ScenarioRunOptions = {},
+): Promise<SimResult<SimScenario>> {
   const parts = await assemble(scenario, options)
   const { simulation } = parts
   const playing = play(scenario, parts, options)
@@ -68,14 +68,14 @@ export async function runScenario(
   return simulation.resultOf(scenario, evaluate(scenario, parts))
 }
 
-async function assemble(scenario: Scenario, { task, trace }: RunOptions): Promise<Parts> {
+async function assemble(scenario: SimScenario, { task, trace }: ScenarioRunOptions): Promise<Parts> {
   const { seed, settings } = scenario
   const simulation = new Simulation(BigInt(seed), settings.faultsEndMs)
   const { outside } = simulation
   simulation.trace = trace
   if (settings.hasSmallLimits) simulation.drawLimits()
-  const store = new StoreCluster(simulation, settings)
-  const operator = new Operator(simulation, store)
+  const store = new SimStoreCluster(simulation, settings)
+  const operator = new StoreOperator(simulation, store)
   // Loaded on demand, because loading takes as long as dozens of store runs.
   const plane =
     scenario.scope === 'plane'
@@ -87,7 +87,7 @@ async function assemble(scenario: Scenario, { task, trace }: RunOptions): Promis
         )
       : undefined
   const nemesis: Nemesis = createNemesis({ simulation, store, operator, watchGates: plane?.watchGates })
-  const workload = new Workload({
+  const workload = new StoreWorkload({
     ...settings,
     ...(settings.extraClients === 'retention' && { compactEveryMs: undefined }),
     ...(settings.reads === 'serializable' && { readEveryMs: 100 }),
@@ -104,7 +104,7 @@ async function assemble(scenario: Scenario, { task, trace }: RunOptions): Promis
   return { simulation, store, operator, nemesis, workload, plane }
 }
 
-async function play(scenario: Scenario, parts: Parts, { task }: RunOptions): Promise<void> {
+async function play(scenario: SimScenario, parts: Parts, { task }: ScenarioRunOptions): Promise<void> {
   const { simulation, store, operator, nemesis, workload, plane } = parts
   const { faultsEndMs, clients, clientsUntilMs } = scenario.settings
   store.start()
@@ -130,7 +130,7 @@ async function play(scenario: Scenario, parts: Parts, { task }: RunOptions): Pro
 }
 
 /** Starts two clients of the kind `extraClients`, so that they race. */
-function startExtraClients(scenario: Scenario, parts: Parts): readonly Promise<void>[] {
+function startExtraClients(scenario: SimScenario, parts: Parts): readonly Promise<void>[] {
   const { extraClients, faultsEndMs: untilMs } = scenario.settings
   const { simulation, store } = parts
   const { outside } = simulation
@@ -159,7 +159,7 @@ function startExtraClients(scenario: Scenario, parts: Parts): readonly Promise<v
   })
 }
 
-function evaluate(scenario: Scenario, { store, nemesis, workload }: Parts): Observations {
+function evaluate(scenario: SimScenario, { store, nemesis, workload }: Parts): Observations {
   const history = workload.history()
   const { reads } = scenario.settings
   const checkOptions = {
@@ -183,6 +183,6 @@ function evaluate(scenario: Scenario, { store, nemesis, workload }: Parts): Obse
   }
 }
 
-function clockRateMaxOf({ schedule }: Scenario): number {
+function clockRateMaxOf({ schedule }: SimScenario): number {
   return Math.max(1, ...schedule.map((fault) => (fault.kind === 'clock-drift' ? fault.ratePercent / 100 : 1)))
 }

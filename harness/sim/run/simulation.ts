@@ -35,7 +35,7 @@ export interface Observations
 }
 
 /** A description of what is still wrong, or undefined. */
-export type Problem = string | undefined
+export type UnmetCondition = string | undefined
 
 export class Simulation {
   readonly world: SimWorld
@@ -210,10 +210,10 @@ export class Simulation {
   async eventually(
     what: string,
     withinMs: number,
-    find: () => Problem | Promise<Problem>,
+    find: () => UnmetCondition | Promise<UnmetCondition>,
     details?: () => ViolationDetails,
   ): Promise<void> {
-    let problem: Problem = 'no response'
+    let problem: UnmetCondition = 'no response'
     const deadline = this.outside.clock.setTimer(withinMs, () =>
       this.violate('liveness', `waited ${withinMs / 1000} s for ${what}: ${problem}`, details?.()),
     )

@@ -9,17 +9,17 @@ import { objectKey } from '../../../lib/client/index.ts'
 import {
   type ApiBackend,
   describeWrite,
-  type Origin,
-  type Write,
+  type RequestOrigin,
+  type ApiWrite,
 } from '../../../lib/client/model/api-backend.ts'
-import { type ObjectChange, type ObjectLog, revisionOf } from '../../../lib/client/model/object-log.ts'
+import { type ObjectChange, type ObjectLog, storeRevisionOf } from '../../../lib/client/model/object-log.ts'
 import { resourcePath } from '../../../lib/client/resource-client.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import type { HttpClient } from '../../../lib/platform/network.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import type { SimProcess } from '../../../lib/platform/sim/index.ts'
 import type { WriteRequest } from '../../../lib/trace/events.ts'
-import type { Change } from '../../../lib/trace/objects.ts'
+import type { TracedChange } from '../../../lib/trace/objects.ts'
 import { counted } from '../../../lib/trace/wording.ts'
 import { differenceOf, preconditionsOf } from '../../report/object-events.ts'
 import type { Simulation } from './simulation.ts'
@@ -33,8 +33,8 @@ interface Sent extends Pick<WriteRequest, 'sentMs' | 'delivered' | 'reads'> {
 export class WriteTracker {
   readonly #simulation: Simulation
   readonly #objects: ObjectLog
-  /** By `Origin`, an object that is unique to one write and is shared by the copies of that write. */
-  readonly #sent = new WeakMap<Origin, Sent>()
+  /** By `RequestOrigin`, an object that is unique to one write and is shared by the copies of that write. */
+  readonly #sent = new WeakMap<RequestOrigin, Sent>()
   /** By process, the revision that each watch has delivered. A process's controllers share its watches. */
   readonly #delivered = new WeakMap<SimProcess, Record<string, number>>()
   readonly #requests: { readonly process: string; readonly atMs: number; readonly url: URL }[] = []
@@ -85,7 +85,8 @@ export class WriteTracker {
           stream.read = () =>
             this.#listen(read(), (event) => {
               if (event)
-                delivered[kind] = 'object' in event ? revisionOf(event.object) : Number(event.resourceVersion)
+                delivered[kind] =
+                  'object' in event ? storeRevisionOf(event.object) : Number(event.resourceVersion)
             })
         })
       },
@@ -117,7 +118,7 @@ export class WriteTracker {
   }
 
   /** The last `count` changes, without the renewals of Leases, which would hide everything else. */
-  changes(count: number): readonly Change[] {
+  changes(count: number): readonly TracedChange[] {
     const holderOf = (lease: unknown): unknown => valueAt(lease, ['spec', 'holderIdentity'])
     return this.#objects.changes
       .filter(({ kind, before, after }) => kind.kind !== leases.kind || holderOf(before) !== holderOf(after))
@@ -148,7 +149,7 @@ export class WriteTracker {
       })
   }
 
-  #requestOf(write: Write, change: ObjectChange): WriteRequest | undefined {
+  #requestOf(write: ApiWrite, change: ObjectChange): WriteRequest | undefined {
     const { origin, kind, namespace, verb, name, body, options } = write
     const sent = this.#sent.get(origin)
     if (sent === undefined) return undefined

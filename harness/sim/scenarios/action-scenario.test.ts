@@ -1,5 +1,5 @@
 import t from 'tap'
-import { scenarioOf } from '../index.ts'
+import { generateScenario } from '../index.ts'
 import { layerNamed, loadScenario } from '../layers/catalog.ts'
 
 const saved = (scenario: unknown): Record<string, unknown> => JSON.parse(JSON.stringify(scenario))
@@ -41,7 +41,7 @@ for (const name of ['api', 'controllers', 'plane']) {
 }
 
 t.test('a whole-stack scenario of release 0.2.0, which has no actions, gets those of its seed', async (t) => {
-  const { layer, scenario } = await loadScenario(saved(scenarioOf('plane', 5n)))
+  const { layer, scenario } = await loadScenario(saved(generateScenario('plane', 5n)))
   t.notOk('actions' in scenario)
   t.same(layer.describe(scenario), layer.describe(layer.scenarioOf(5n)))
 })

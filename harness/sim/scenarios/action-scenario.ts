@@ -3,17 +3,17 @@ import fc from 'fast-check'
 import { pick, type Random } from '../../../lib/platform/random.ts'
 import { type ScheduleOptions, schedules } from '../../../lib/faults/arbitraries.ts'
 import type { Schedule } from '../../../lib/faults/fault.ts'
-import { type Action, actionsRule, describeAction, simplerActions } from '../../workloads/actions.ts'
+import { type UserAction, actionsRule, describeAction, simplerActions } from '../../workloads/actions.ts'
 import { describeRates, type RequestFaultRates, ratesRule, simplerRates } from '../faults/request-faults.ts'
 import type { BaseScenario, Layer } from '../layers/layer.ts'
-import type { Aim } from '../faults/races/aim.ts'
+import type { TargetState } from '../faults/races/target-state.ts'
 import {
   between,
   checkScenario,
   matching,
   oneOf,
   optional,
-  record,
+  recordRule,
   time,
 } from '../../workloads/scenario-rules.ts'
 
@@ -26,8 +26,8 @@ export interface ActionScenario<C extends Choices> extends BaseScenario {
   readonly settings: SettingsOf<C>
   readonly rates: RequestFaultRates
   readonly faultsEndMs: number
-  readonly actions: readonly Action[]
-  readonly aim?: Aim
+  readonly actions: readonly UserAction[]
+  readonly aim?: TargetState
 }
 
 export function drawSettings<C extends Choices>(choices: C, random: Random): SettingsOf<C> {
@@ -35,7 +35,7 @@ export function drawSettings<C extends Choices>(choices: C, random: Random): Set
   return Object.fromEntries(drawn)
 }
 
-export function defaultSettings<C extends Choices>(choices: C): SettingsOf<C> {
+export function defaultScenarioSettings<C extends Choices>(choices: C): SettingsOf<C> {
   const firsts = Object.entries(choices).map(([name, [first]]) => [name, first])
   return Object.fromEntries(firsts)
 }
@@ -49,7 +49,7 @@ export function actionLayer<C extends Choices>(
   scope: string,
   choices: C,
 ): Pick<Layer<ActionScenario<C>>, 'parse' | 'simplerThan' | 'describe'> {
-  const settings = record(
+  const settings = recordRule(
     Object.fromEntries(Object.entries(choices).map(([name, values]) => [name, oneOf(values)])),
   )
   return {
@@ -59,7 +59,7 @@ export function actionLayer<C extends Choices>(
         rates: ratesRule,
         faultsEndMs: time,
         actions: actionsRule,
-        aim: optional(record({ counter: matching('a text', /./), attempt: between(0, 2 ** 31) })),
+        aim: optional(recordRule({ counter: matching('a text', /./), attempt: between(0, 2 ** 31) })),
       })
       return value as ActionScenario<C> // unsafe: every field was checked above
     },

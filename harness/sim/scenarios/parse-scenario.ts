@@ -3,47 +3,50 @@ import { fieldOf } from '../../../lib/api/meta/json.ts'
 import { defaultTuning } from '../../../raft/index.ts'
 import { readModes } from '../../history/history.ts'
 import { trafficKinds } from '../../history/traffic.ts'
-import { endings, extraClientKinds, type Scenario, type Settings } from './scenario.ts'
+import { endings, extraClientKinds, type SimScenario, type ScenarioSettings } from './scenario.ts'
 import {
   between,
   checkScenario,
-  hourMs,
-  listOf,
+  scenarioMsMax,
+  listRule,
   oneOf,
   optional,
-  type Rule,
-  record,
+  type ValueRule,
+  recordRule,
   time,
 } from '../../workloads/scenario-rules.ts'
 
-const settings: Readonly<Record<keyof Settings, Rule>> = {
+const settings: Readonly<Record<keyof ScenarioSettings, ValueRule>> = {
   members: between(1, 7),
-  tuning: record(
+  tuning: recordRule(
     Object.fromEntries(Object.keys(defaultTuning).map((name) => [name, optional(between(1, 2 ** 31))])),
   ),
   syncUs: between(100, 1_000_000),
   checkpointMs: time,
   clients: between(0, 1000),
-  pauseMs: between(1, hourMs),
-  compactEveryMs: between(1, hourMs),
+  pauseMs: between(1, scenarioMsMax),
+  compactEveryMs: between(1, scenarioMsMax),
   faultsEndMs: time,
   hasSmallLimits: optional(oneOf([true, false])),
   extraClients: optional(oneOf(extraClientKinds)),
-  burstMs: optional(between(1, hourMs)),
+  burstMs: optional(between(1, scenarioMsMax)),
   reads: optional(oneOf(readModes)),
-  traffic: optional(listOf(oneOf(trafficKinds))),
+  traffic: optional(listRule(oneOf(trafficKinds))),
   clientsFromMs: optional(time),
   clientsUntilMs: optional(time),
 }
 
 /** Takes parsed JSON. @throws RangeError that names the first field that is wrong */
-export function parseScenario(value: unknown, planeFields: Readonly<Record<string, Rule>> = {}): Scenario {
+export function parseScenario(
+  value: unknown,
+  planeFields: Readonly<Record<string, ValueRule>> = {},
+): SimScenario {
   const ending = oneOf(Object.keys(endings))
   // Releases up to 0.8.0 also saved an ending for the plane, and never used it.
   const own =
     fieldOf(value, 'scope') === 'plane'
-      ? { settings: record({ ...settings, ending: optional(ending) }), ...planeFields }
-      : { settings: record({ ...settings, ending }) }
+      ? { settings: recordRule({ ...settings, ending: optional(ending) }), ...planeFields }
+      : { settings: recordRule({ ...settings, ending }) }
   checkScenario(value, ['store', 'plane'], own)
-  return value as Scenario // unsafe: every field was checked above
+  return value as SimScenario // unsafe: every field was checked above
 }

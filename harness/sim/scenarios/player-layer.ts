@@ -3,7 +3,7 @@ import { messageOf } from '../../../lib/platform/assert.ts'
 import { pick, type Random, seededRandom } from '../../../lib/platform/random.ts'
 import { shorterLists } from '../../../lib/faults/arbitraries.ts'
 import type { BaseScenario, Layer } from '../layers/layer.ts'
-import { between, checkScenario, listOf, oneOf, record } from '../../workloads/scenario-rules.ts'
+import { between, checkScenario, listRule, oneOf, recordRule } from '../../workloads/scenario-rules.ts'
 import { Simulation } from '../run/simulation.ts'
 
 export interface PlayerScenario extends BaseScenario {
@@ -13,7 +13,7 @@ export interface PlayerScenario extends BaseScenario {
   readonly actions: readonly { readonly kind: string; readonly seed: number }[]
 }
 
-export interface Player<K> {
+export interface ActionPlayer<K> {
   start(): Promise<void>
   act(kind: K, random: Random): Promise<void> | void
   /** Checks the final state. */
@@ -28,7 +28,7 @@ interface PlayerLayerOptions<K extends string> {
   readonly length: number
   /** For each kind, its relative frequency and the percentage of seeds that use it at all. */
   readonly kinds: Readonly<Record<K, readonly [weight: number, percent: number]>>
-  readonly playerOf: (simulation: Simulation) => Player<K>
+  readonly playerOf: (simulation: Simulation) => ActionPlayer<K>
 }
 
 export function playerLayer<K extends string>(options: PlayerLayerOptions<K>): Layer<PlayerScenario> {
@@ -36,7 +36,7 @@ export function playerLayer<K extends string>(options: PlayerLayerOptions<K>): L
   const kinds = Object.keys(options.kinds) as K[] // unsafe: the keys of a literal
   const play = async (
     simulation: Simulation,
-    player: Player<K>,
+    player: ActionPlayer<K>,
     { actions }: PlayerScenario,
   ): Promise<void> => {
     await player.start()
@@ -57,7 +57,7 @@ export function playerLayer<K extends string>(options: PlayerLayerOptions<K>): L
     },
     parse: (value) => {
       checkScenario(value, [scope], {
-        actions: listOf(record({ kind: oneOf(kinds), seed: between(0, 2 ** 31) })),
+        actions: listRule(recordRule({ kind: oneOf(kinds), seed: between(0, 2 ** 31) })),
       })
       return value as PlayerScenario // unsafe: every field was checked above
     },

@@ -7,7 +7,7 @@ import { defined } from '../../../lib/platform/assert.ts'
 import type { RaftTuning } from '../../../raft/index.ts'
 import type { ScheduleOptions } from '../../../lib/faults/arbitraries.ts'
 import type { FaultKind, Schedule, Trigger } from '../../../lib/faults/fault.ts'
-import { planeNames, type Scope, type Settings } from './scenario.ts'
+import { planeNames, type ScenarioScope, type ScenarioSettings } from './scenario.ts'
 
 interface Profile {
   readonly faults: Omit<ScheduleOptions, 'members' | 'endMs'>
@@ -18,7 +18,7 @@ interface Profile {
   readonly turnEveryMs: readonly number[]
   /** `tuning` and `settings` override the random settings. */
   readonly tuning?: Partial<RaftTuning>
-  readonly settings?: Partial<Settings>
+  readonly settings?: Partial<ScenarioSettings>
 }
 
 const commonKinds: readonly FaultKind[] = [
@@ -222,7 +222,7 @@ const takeover: Profile = {
 
 const turns = { store: [everything, elections, recovery, membership], plane: [plane, staleness, takeover] }
 
-export function profileOf(scope: Scope, seed: bigint): Profile {
+export function profileOf(scope: ScenarioScope, seed: bigint): Profile {
   return defined(turns[scope].at(Number(seed % BigInt(turns[scope].length))), 'a profile')
 }
 

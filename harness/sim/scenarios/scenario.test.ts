@@ -2,18 +2,18 @@ import t from 'tap'
 import { sleep } from '../../../lib/platform/clock.ts'
 import type { Fault } from '../../../lib/faults/fault.ts'
 import { Overrides } from '../faults/overrides.ts'
-import { parseScenario, runScenario, scenarioOf } from '../index.ts'
+import { parseScenario, runScenario, generateScenario } from '../index.ts'
 import { storeLayer } from '../layers/store/layer.ts'
-import { shrink } from '../search/shrink.ts'
+import { shrinkScenario } from '../search/shrink.ts'
 
 t.setTimeout(240_000)
 
 const idle = (members: number, ...schedule: readonly Fault[]) =>
-  scenarioOf('store', 1n, { members, clients: 0, schedule })
+  generateScenario('store', 1n, { members, clients: 0, schedule })
 
 t.test('a scenario round-trips through JSON, and an invalid field is named', (t) => {
   for (let seed = 0n; seed < 30n; seed += 1n) {
-    const scenario = scenarioOf(seed < 5n ? 'plane' : 'store', seed)
+    const scenario = generateScenario(seed < 5n ? 'plane' : 'store', seed)
     t.equal(JSON.stringify(parseScenario(JSON.parse(JSON.stringify(scenario)))), JSON.stringify(scenario))
   }
   const schedule = [{ kind: 'drop', target: 'm1', atMs: 0, durationMs: 1 }]
@@ -24,7 +24,7 @@ t.test('a scenario round-trips through JSON, and an invalid field is named', (t)
 })
 
 t.test('only the store has an ending, but a saved scenario of the plane may still name one', (t) => {
-  const plane = scenarioOf('plane', 1n)
+  const plane = generateScenario('plane', 1n)
   t.notOk('ending' in plane.settings)
   t.ok(parseScenario({ ...plane, settings: { ...plane.settings, ending: 'dead leader' } }))
   t.throws(() => parseScenario({ ...plane, scope: 'store' }), /settings.ending must be/)
@@ -69,12 +69,12 @@ t.test('a failing run shrinks to the fault that causes it, and repeats exactly',
       },
     })
   const pause: Fault = { kind: 'pause', target: 'm1', atMs: 180, durationMs: 100 }
-  const smallest = await shrink(
+  const smallest = await shrinkScenario(
     { ...storeLayer, run },
     await run(idle(1, { ...pause, atMs: 20 }, pause, { ...pause, atMs: 900 })),
   )
   t.same(smallest.run.scenario.schedule, [pause])
-  const late = await shrink(
+  const late = await shrinkScenario(
     { ...storeLayer, run },
     await run(idle(1, { ...pause, atMs: 20 }, pause)),
     {},

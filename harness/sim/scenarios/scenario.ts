@@ -3,7 +3,7 @@ import type { RaftTuning } from '../../../raft/index.ts'
 import type { ReadMode } from '../../history/history.ts'
 import type { TrafficKind } from '../../history/traffic.ts'
 import type { Schedule, UntimedFault } from '../../../lib/faults/fault.ts'
-import type { Action } from '../../workloads/actions.ts'
+import type { UserAction } from '../../workloads/actions.ts'
 
 /** The last fault of a run; see `store/endings.ts`. */
 export const endings = {
@@ -32,10 +32,10 @@ export const extraClientKinds = [
   'gateway',
 ] as const
 
-export type Ending = keyof typeof endings
+export type ScenarioEnding = keyof typeof endings
 
 /** The settings that both scopes have. */
-export interface Settings {
+export interface ScenarioSettings {
   /** Initially 1 to 7. */
   readonly members: number
   readonly tuning: Partial<RaftTuning>
@@ -72,20 +72,20 @@ interface CommonScenario {
 /** The store alone. */
 export interface StoreScenario extends CommonScenario {
   readonly scope: 'store'
-  readonly settings: Settings & { readonly ending: Ending }
+  readonly settings: ScenarioSettings & { readonly ending: ScenarioEnding }
 }
 
 /** The whole control plane on top of the store. */
 export interface PlaneScenario extends CommonScenario {
   readonly scope: 'plane'
-  readonly settings: Settings
+  readonly settings: ScenarioSettings
   /** Without a list of actions, the seed determines what the users do. */
-  readonly actions?: readonly Action[]
+  readonly actions?: readonly UserAction[]
 }
 
-export type Scenario = StoreScenario | PlaneScenario
+export type SimScenario = StoreScenario | PlaneScenario
 
-export type Scope = Scenario['scope']
+export type ScenarioScope = SimScenario['scope']
 
 export function memberNames(count: number): readonly string[] {
   return Array.from({ length: count }, (_, index) => `m${index + 1}`)

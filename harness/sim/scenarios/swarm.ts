@@ -8,22 +8,22 @@ import { type ScheduleOptions, schedules } from '../../../lib/faults/arbitraries
 import type { Schedule } from '../../../lib/faults/fault.ts'
 import { profileOf } from './profiles.ts'
 import {
-  type Ending,
+  type ScenarioEnding,
   endings,
   extraClientKinds,
   memberNames,
-  type Scenario,
-  type Scope,
-  type Settings,
+  type SimScenario,
+  type ScenarioScope,
+  type ScenarioSettings,
   type StoreScenario,
 } from './scenario.ts'
 
 /** Given values override the generated ones. The run is extended to fit a given schedule. */
-export function scenarioOf(
-  scope: Scope,
+export function generateScenario(
+  scope: ScenarioScope,
   seed: bigint,
-  given: Partial<Settings> & { readonly schedule?: Schedule } = {},
-): Scenario {
+  given: Partial<ScenarioSettings> & { readonly schedule?: Schedule } = {},
+): SimScenario {
   const { schedule, ...chosen } = given
   const { ending, ...drawn } = drawSettings(scope, seed)
   const faultsEndMs = Math.max(
@@ -47,7 +47,7 @@ export function drawSchedule(seed: bigint, options: ScheduleOptions): Schedule {
   return fc.sample(schedules(options), { seed: random.int(2 ** 31), numRuns: 1 }).flat()
 }
 
-function drawSettings(scope: Scope, seed: bigint): StoreScenario['settings'] {
+function drawSettings(scope: ScenarioScope, seed: bigint): StoreScenario['settings'] {
   const random = seededRandom(seed).fork('settings')
   const oneOf = <T>(...choices: readonly T[]): T => pick(random, choices)
   const profile = profileOf(scope, seed)
@@ -78,7 +78,7 @@ function drawSettings(scope: Scope, seed: bigint): StoreScenario['settings'] {
     pauseMs: clients * oneOf(...profile.turnEveryMs),
     compactEveryMs: oneOf(200, 1000, 60_000),
     faultsEndMs: oneOf(2000, 3000, 5000),
-    ending: pick(random, Object.keys(endings) as Ending[]), // unsafe: the keys of a literal
+    ending: pick(random, Object.keys(endings) as ScenarioEnding[]), // unsafe: the keys of a literal
     ...(scope === 'store' && {
       hasSmallLimits: oneOf(true, true, true, false),
       extraClients: oneOf(...extraClientKinds, 'features', 'features', undefined, undefined),

@@ -4,12 +4,12 @@ import type { Verdict } from '../../checkers/verdict.ts'
 import type { BaseScenario, Layer, SimResult } from '../layers/layer.ts'
 
 /** A seed of a layer, or a given scenario. */
-export type Item =
+export type BatchItem =
   | { readonly layer: string; readonly seed: string }
   | { readonly scenario: BaseScenario; readonly untilMs?: number }
 
 /** Runs seeds of several layers, dividing CPU time by their shares, until a budget is spent. */
-export interface Search {
+export interface SeedSearch {
   /** Each layer runs the seeds `base`, `base + stride` and so on. */
   readonly layers: readonly { readonly name: string; readonly base: string; readonly stride: number }[]
   /** Replaces the workloads that the seeds would choose; see `Layer.scenarioOf`. */
@@ -32,15 +32,15 @@ export interface Focus {
 
 /** Chooses the items of a search. */
 export interface Strategy {
-  next(): Promise<Item>
+  next(): Promise<BatchItem>
   /** Whether the current run, which has used this much time, should end early. */
   isFruitless?(cpuMs: number): boolean
   /** Call after the run of each item. Returns `SeedResult.probes`. */
   learn(layer: Layer, scenario: BaseScenario, cpuMs: number): readonly number[]
 }
 
-export interface Batch {
-  readonly work: { readonly items: readonly Item[] } | Search
+export interface SearchBatch {
+  readonly work: { readonly items: readonly BatchItem[] } | SeedSearch
   /** Whether to shrink the first failing scenario. */
   readonly shrinks: boolean
   /** Whether to shrink the first failing scenario of each cause instead, to one with the same cause. */
@@ -85,7 +85,7 @@ export interface Worker {
   readonly signal?: AbortSignal
 }
 
-export class WorkerError extends Error {
+export class SearchWorkerError extends Error {
   readonly exitCode: number | undefined
   readonly signal: ProcessExit['signal']
 
@@ -108,7 +108,7 @@ const workerFlags = [
 /** @throws WorkerError */
 export async function runBatch(
   { processes, node, script, signal }: Worker,
-  batch: Batch,
+  batch: SearchBatch,
   onOutcome: (outcome: SeedResult) => void,
 ): Promise<void> {
   if (signal?.aborted) return
@@ -128,5 +128,5 @@ export async function runBatch(
   }
   const exit = await child.exited
   signal?.removeEventListener('abort', kill)
-  if (exit.code !== 0 && !signal?.aborted) throw new WorkerError(exit, errors)
+  if (exit.code !== 0 && !signal?.aborted) throw new SearchWorkerError(exit, errors)
 }

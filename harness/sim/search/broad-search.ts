@@ -1,13 +1,13 @@
 /** The search of `--time`, which always continues with the layer that is furthest below its share. */
 import { defined } from '../../../lib/platform/assert.ts'
-import type { Aims } from './aims.ts'
-import type { Search, Strategy } from './batch.ts'
+import type { TargetedScenarios } from './targeted-scenarios.ts'
+import type { SeedSearch, Strategy } from './batch.ts'
 import { layerNamed } from '../layers/catalog.ts'
 
 /** One item in this many repeats an earlier seed of its layer, aimed at a counter that the seed missed. */
-const aimEvery = 3
+const targetedRunEvery = 3
 
-export function broadSearch({ layers, workload }: Search, aims: Aims): Strategy {
+export function broadSearch({ layers, workload }: SeedSearch, aims: TargetedScenarios): Strategy {
   const turns = layers.map(({ name, base, stride }) => ({
     name,
     stride,
@@ -20,7 +20,7 @@ export function broadSearch({ layers, workload }: Search, aims: Aims): Strategy 
     next: async () => {
       const turn = current()
       turn.count += 1
-      const scenario = turn.count % aimEvery === 0 && aims.take(turn.name)
+      const scenario = turn.count % targetedRunEvery === 0 && aims.take(turn.name)
       if (scenario) return { scenario }
       const seed = String(turn.seed)
       turn.seed += BigInt(turn.stride)

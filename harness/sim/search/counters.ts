@@ -4,20 +4,20 @@
  */
 import type { Files } from '../../../lib/platform/files.ts'
 
-export interface Counter {
+export interface CoverageCounter {
   readonly name: string
   /** Relative to the project root. */
   readonly path: string
 }
 
 /** @throws if a counter's name is not a string literal */
-export function declaredCounters(files: Files, root: string): readonly Counter[] {
+export function declaredCounters(files: Files, root: string): readonly CoverageCounter[] {
   return [...sourcePaths(files, root, '')].flatMap((path) =>
     countersIn(files.readText(`${root}/${path}`), path),
   )
 }
 
-export function countersIn(source: string, path: string): readonly Counter[] {
+export function countersIn(source: string, path: string): readonly CoverageCounter[] {
   if (!/^import .*\bsometimes\b/m.test(source)) return []
   return [...source.matchAll(/\bsometimes\(\s*(?:(['"])(.*?)\1)?/g)].map(([, , name]) => {
     if (name === undefined)

@@ -3,8 +3,8 @@ import { messageOf } from '../../../lib/platform/assert.ts'
 import { parseDuration } from '../../../lib/platform/encoding/duration.ts'
 import type { Files } from '../../../lib/platform/files.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
-import type { Item } from './batch.ts'
-import { layerNamed, layers, loadScenario } from '../layers/catalog.ts'
+import type { BatchItem } from './batch.ts'
+import { layerNamed, simLayers, loadScenario } from '../layers/catalog.ts'
 
 export const usage = `usage: npm run sim -- --changed | SOURCE… [--time DURATION] [--layer NAME,…] [--base B] [FLAGS]
        npm run sim -- --time DURATION [--layer NAME,…] [--base B] [FLAGS]
@@ -31,7 +31,7 @@ export const usage = `usage: npm run sim -- --changed | SOURCE… [--time DURATI
   --report            save every run in runs/, not only those that did not pass
 
 layers:
-${layers.map(({ name, summary }) => `  ${name.padEnd(18)}  ${summary}\n`).join('')}`
+${simLayers.map(({ name, summary }) => `  ${name.padEnd(18)}  ${summary}\n`).join('')}`
 
 export interface TimedWork {
   readonly layers: readonly string[]
@@ -40,7 +40,7 @@ export interface TimedWork {
 }
 
 export interface Options {
-  readonly work: { readonly items: readonly Item[] } | TimedWork
+  readonly work: { readonly items: readonly BatchItem[] } | TimedWork
   /** Set for a focused search. If it is empty, git names the files. */
   readonly sources: readonly string[] | undefined
   /** The directory of a search that goes on after a violation. */
@@ -120,7 +120,7 @@ function parseWork(flags: Flags): Options['work'] {
   if (time !== undefined) {
     const timeMs = parseDuration(time) ?? 0
     if (timeMs <= 0) throw new Error(`--time needs a duration such as 60s or 1h, found "${time}"`)
-    return { layers: chosen ?? layers.map(({ name }) => name), base, timeMs }
+    return { layers: chosen ?? simLayers.map(({ name }) => name), base, timeMs }
   }
   const length = Number(wholeNumber(flags, '--seeds', '100'))
   if (length < 1 || length > seedsMax)
@@ -138,7 +138,7 @@ function wholeNumber(flags: Flags, flag: string, fallback: string): bigint {
   return BigInt(value)
 }
 
-async function readScenario(files: Files, path: string): Promise<Item> {
+async function readScenario(files: Files, path: string): Promise<BatchItem> {
   try {
     const { scenario } = await loadScenario(JSON.parse(files.readText(path))?.scenario)
     return { scenario }

@@ -4,7 +4,7 @@ import { basename, relative } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build, type Plugin } from 'esbuild'
 
-export interface Patch {
+export interface SourcePatch {
   /** The bug as a sentence, in kebab case. */
   readonly name: string
   /** Relative to the project root. */
@@ -17,13 +17,13 @@ export interface Patch {
   readonly workload?: string
 }
 
-export interface Bug extends Patch {
+export interface Bug extends SourcePatch {
   /** The layers that should catch the bug. */
   readonly layers: readonly string[]
 }
 
 /** @throws when the patch no longer applies */
-export function patchedSource({ name, file, find, replace }: Patch): string {
+export function patchedSource({ name, file, find, replace }: SourcePatch): string {
   const pattern = new RegExp(find.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&').replaceAll(' ', '\\s+'))
   const parts = readFileSync(file, 'utf8').split(pattern)
   if (parts.length !== 2)

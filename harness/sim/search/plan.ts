@@ -1,12 +1,12 @@
 /** Divides the work of `npm run sim` into batches for worker processes. */
-import type { Focus, Item, Search } from './batch.ts'
+import type { Focus, BatchItem, SeedSearch } from './batch.ts'
 import { layerNamed } from '../layers/catalog.ts'
 import type { TimedWork } from './options.ts'
 
 /** Long batches amortize a worker's JIT warm-up. */
 const batchLengthMax = 1000
 
-export function batchesOf(items: readonly Item[], jobs: number): readonly (readonly Item[])[] {
+export function batchesOf(items: readonly BatchItem[], jobs: number): readonly (readonly BatchItem[])[] {
   const length = Math.min(batchLengthMax, Math.ceil(items.length / jobs))
   return Array.from({ length: Math.ceil(items.length / length) }, (_, index) =>
     items.slice(index * length, (index + 1) * length),
@@ -22,7 +22,7 @@ export function searchesOf(
   { layers, base, timeMs }: TimedWork,
   jobs: number,
   focus?: Focus,
-): readonly Search[] {
+): readonly SeedSearch[] {
   const shareOf = (names: readonly string[]): number =>
     names.reduce((sum, name) => sum + layerNamed(name).share, 0)
   const groups = Array.from({ length: focus ? 1 : Math.min(jobs, layers.length) }, (): string[] => [])

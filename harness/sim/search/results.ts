@@ -6,11 +6,11 @@ import { trusted } from '../../../lib/api/meta/json.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { quoted } from '../../../lib/platform/encoding/shell-words.ts'
 import type { Files } from '../../../lib/platform/files.ts'
-import { Tally, type TallyData } from './tally.ts'
+import { SearchTally, type TallyData } from './tally.ts'
 
 const format = 1
 
-export function saveResult(files: Files, directory: string, name: string, tally: Tally): void {
+export function saveResult(files: Files, directory: string, name: string, tally: SearchTally): void {
   const path = `${directory}/search-${name}.json`
   files.makeDirectory(directory)
   files.write(`${path}.partial`, JSON.stringify({ format, ...tally.data() }))
@@ -21,8 +21,8 @@ export function saveResult(files: Files, directory: string, name: string, tally:
  * A search that repeats seeds of another one is left out, because the sum would count them twice.
  * @throws if a file is damaged
  */
-export function sumResults(files: Files, directory: string): { tally: Tally; notes: string } {
-  const tally = new Tally()
+export function sumResults(files: Files, directory: string): { tally: SearchTally; notes: string } {
+  const tally = new SearchTally()
   const names = files.list(directory).filter((name) => /^search-.*\.json$/.test(name))
   const added: TallyData[] = []
   let notes = ''
@@ -49,7 +49,7 @@ function sharesSeeds(a: TallyData, b: TallyData): boolean {
 }
 
 /** Saves the smallest scenario of each group of failures, and returns their list, the most frequent first. */
-export function saveFailures(files: Files, directory: string, tally: Tally): string {
+export function saveFailures(files: Files, directory: string, tally: SearchTally): string {
   const groups = Object.values(tally.data().failures).toSorted((a, b) => b.count - a.count)
   const lines = groups.map(({ count, checker, message, scenario }) => {
     const path = `${directory}/failure-${scenario.scope}-${scenario.seed}-${checker.replace(/\W+/g, '-')}.json`

@@ -8,12 +8,12 @@ import { mutantsOf, readGuards } from '../../../test/planted/mutants/guards.ts'
 import { continueTrial } from '../../../test/planted/mutants/trial.ts'
 import { causeOf } from './cause.ts'
 import { countersIn, declaredCounters } from './counters.ts'
-import { layers, loadScenario } from '../layers/catalog.ts'
+import { simLayers, loadScenario } from '../layers/catalog.ts'
 import { raftLayer } from '../layers/raft/layer.ts'
 import { parseOptions } from './options.ts'
 import { searchesOf } from './plan.ts'
 import { saveResult } from './results.ts'
-import { Tally } from './tally.ts'
+import { SearchTally } from './tally.ts'
 
 t.setTimeout(240_000)
 
@@ -33,7 +33,7 @@ function sim(...args: readonly string[]): ReturnType<typeof processes.run> {
 }
 
 t.test('the scenarios of every layer round-trip through JSON, and an unknown field is named', async (t) => {
-  for (const { name, load } of layers) {
+  for (const { name, load } of simLayers) {
     const saved: object = JSON.parse(JSON.stringify((await load()).scenarioOf(7n)))
     t.same((await loadScenario(saved)).scenario, { ...saved, scope: name })
     await t.rejects(loadScenario({ ...saved, surplus: 1 }), /found "surplus"/)
@@ -42,7 +42,7 @@ t.test('the scenarios of every layer round-trip through JSON, and an unknown fie
 })
 
 t.test('a search gives every layer to a worker, and no seed to two', (t) => {
-  const names = layers.map(({ name }) => name)
+  const names = simLayers.map(({ name }) => name)
   for (const jobs of [1, 2, names.length + 3]) {
     const searches = searchesOf({ layers: names, base: 5n, timeMs: 1 }, jobs)
     t.equal(searches.length, jobs)
@@ -123,7 +123,7 @@ t.test('searches from different bases add up, and a repeated seed counts once', 
     ['30', ''],
     ['40', 'longer'],
   ] as const) {
-    const tally = new Tally()
+    const tally = new SearchTally()
     const scenario = { scope: 'raft', seed, schedule: [], padding }
     tally.merge({ failures: { cause: { count: 2, checker: 'check', message: `of ${seed}`, scenario } } })
     saveResult(files, `${cwd}/sum`, seed, tally)

@@ -7,7 +7,7 @@ import type { BaseScenario, Layer, LayerRunOptions, SimResult } from '../layers/
 const slackMs = 500
 
 /** Returns the run of the simplest scenario found whose violation has the same `groupOf`. */
-export async function shrink<S extends BaseScenario>(
+export async function shrinkScenario<S extends BaseScenario>(
   layer: Layer<S>,
   violated: SimResult<S>,
   options: LayerRunOptions = {},

@@ -2,7 +2,7 @@
 import type { BaseScenario } from '../layers/layer.ts'
 import type { SeedResult } from './batch.ts'
 import { causeOf } from './cause.ts'
-import type { Counter } from './counters.ts'
+import type { CoverageCounter } from './counters.ts'
 
 const summed = ['seeds', 'faults', 'virtualMs', 'cpuMs', 'failures'] as const
 const fates = ['held', 'violated', 'unknown', 'cutShort'] as const
@@ -31,7 +31,7 @@ export interface TallyData {
   readonly failures: Readonly<Record<string, FailureGroup>>
 }
 
-export class Tally {
+export class SearchTally {
   readonly results = { held: 0, violated: 0, unknown: 0, cutShort: 0 }
   readonly probes: Set<number> = new Set()
   readonly #layers: Record<string, Totals> = {}
@@ -84,7 +84,10 @@ export class Tally {
   }
 
   /** Takes the counters of the source, and adds those that were declared at run time. */
-  coverage(inSource: readonly Counter[]): { readonly count: number; readonly unreached: readonly string[] } {
+  coverage(inSource: readonly CoverageCounter[]): {
+    readonly count: number
+    readonly unreached: readonly string[]
+  } {
     const paths = new Map(inSource.map(({ name, path }) => [name, ` (${path})`]))
     const names = [...new Set([...paths.keys(), ...Object.keys(this.#counters)])]
     const unreached = names.filter((name) => !this.#counters[name])

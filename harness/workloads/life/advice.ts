@@ -20,7 +20,7 @@ export interface CommandReply {
   readonly status?: ClusterStatus
 }
 
-export interface Site {
+export interface AdviceSite {
   /** The machines that the operator can log in to. */
   machines(): readonly string[]
   /** Runs `skedia` with these arguments. */
@@ -41,18 +41,23 @@ const addressPattern = /\d+\.\d+\.\d+\.\d+/g
  * Asks each machine for its status, and acts on the first problem that has an action. True if all are
  * healthy.
  */
-export async function tendOnce(site: Site): Promise<boolean> {
+export async function tendOnce(site: AdviceSite): Promise<boolean> {
   let isHealthy = true
   for (const machine of site.machines()) {
     const { isOk, advice } = await site.run(machine, ['status'])
     isHealthy &&= isOk && advice.length === 0
-    for (const fixes of advice) if (await follow(site, machine, fixes)) break
+    for (const fixes of advice) if (await followAdvice(site, machine, fixes)) break
   }
   return isHealthy
 }
 
 /** Runs each fix that applies, in order. Returns whether there was one. */
-export async function follow(site: Site, here: string, fixes: readonly Fix[], depth = 0): Promise<boolean> {
+export async function followAdvice(
+  site: AdviceSite,
+  here: string,
+  fixes: readonly Fix[],
+  depth = 0,
+): Promise<boolean> {
   let hasActed = false
   for (const fix of fixes) {
     const { command, why = '' } = fix
@@ -69,14 +74,14 @@ export async function follow(site: Site, here: string, fixes: readonly Fix[], de
       outcome = await site.run(target, outcome.printed.split(' ').slice(1))
       last = target
     }
-    if (depth < depthMax && !outcome.isOk) await follow(site, last, outcome.advice[0] ?? [], depth + 1)
+    if (depth < depthMax && !outcome.isOk) await followAdvice(site, last, outcome.advice[0] ?? [], depth + 1)
   }
   return hasActed
 }
 
 /** The machine on which to run a fix. A token can come from another machine if the named one is gone. */
 function machineFor(
-  site: Site,
+  site: AdviceSite,
   here: string,
   named: string | undefined,
   command: string,
@@ -86,7 +91,7 @@ function machineFor(
   return command.startsWith('skedia token') ? machines.find((machine) => machine !== here) : undefined
 }
 
-function applies(site: Site, { command, why = '' }: Fix): boolean {
+function applies(site: AdviceSite, { command, why = '' }: Fix): boolean {
   if (/^or |separate cluster/.test(why)) return false
   if (why.includes('is left at'))
     return why.match(addressPattern)?.every((address) => !site.machines().includes(address)) ?? false
@@ -96,7 +101,7 @@ function applies(site: Site, { command, why = '' }: Fix): boolean {
 }
 
 /** Undefined for a command that only shows something, or that the operator cannot complete. */
-function argumentsOf(site: Site, machine: string, command: string): readonly string[] | undefined {
+function argumentsOf(site: AdviceSite, machine: string, command: string): readonly string[] | undefined {
   const [program, ...words] = command.replace(/ --(name|dir) \S+/, '').split(' ')
   if (program !== 'skedia' || /^(status|logs)$/.test(words[0] ?? '') || words.includes('list'))
     return undefined

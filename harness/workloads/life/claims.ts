@@ -7,17 +7,17 @@ import { supervisorTarget } from '../../../cluster/observer/faults/supervisor-ta
 import { healthUrl } from '../../../cluster/host/health/health-client.ts'
 import type { ClusterStatus } from '../../../cluster/supervisor/cluster-status.ts'
 import { connectControl } from '../../../cluster/supervisor/control-client.ts'
-import { numberOf } from '../../../cluster/definition/cluster-file.ts'
+import { processNumberOf } from '../../../cluster/definition/cluster-file.ts'
 import { isMember, parseTarget } from '../../../lib/faults/active/fault-target.ts'
 import { actions } from '../../../lib/faults/actions.ts'
-import { type Fault, roles } from '../../../lib/faults/fault.ts'
+import { type Fault, targetRoles } from '../../../lib/faults/fault.ts'
 import { sometimes } from '../../../lib/platform/instrumentation/coverage.ts'
 import { fetchText } from '../../../lib/platform/connections/http-text.ts'
 import type { CommandReply } from './advice.ts'
-import type { Ledger } from './ledger.ts'
-import type { Machine } from './machine.ts'
-import { LifeViolation, type Observer } from './observer.ts'
-import { checkPodCommand, isFrozenAlone, podStateOf, podTarget } from './pod-claims.ts'
+import type { LifeLedger } from './ledger.ts'
+import type { LifeMachine } from './machine.ts'
+import { LifeViolation, type LifeObserver } from './observer.ts'
+import { checkPodCommand, isFrozenAlone, podStateOf, survivorTarget } from './pod-claims.ts'
 import { checkTolerance, failoverMaxMs } from './tolerance.ts'
 
 /** A cut or an impairment, which the process table does not show. */
@@ -36,14 +36,14 @@ const statesAfter: Readonly<Record<string, string>> = {
   resume: 'running',
 }
 
-export class Claims {
+export class CommandClaims {
   /** False after an event whose effect on other faults is unspecified, until the cluster is healthy. */
   knowsAllFaults = true
-  readonly #observer: Observer
-  readonly #ledger: Ledger
+  readonly #observer: LifeObserver
+  readonly #ledger: LifeLedger
   #hidden: readonly Hidden[] = []
 
-  constructor(observer: Observer, ledger: Ledger) {
+  constructor(observer: LifeObserver, ledger: LifeLedger) {
     this.#observer = observer
     this.#ledger = ledger
   }
@@ -75,7 +75,7 @@ export class Claims {
   }
 
   /** Runs a command. A fault command must have done what it reports, and no more. @throws LifeViolation */
-  async run(machine: Machine, args: readonly string[]): Promise<CommandReply> {
+  async run(machine: LifeMachine, args: readonly string[]): Promise<CommandReply> {
     const [action = '', target = ''] = args
     if (action === 'recover') {
       const outcome = await machine.skedia(...args)
@@ -85,7 +85,7 @@ export class Claims {
     }
     if (!actions.some((one) => one === action)) return machine.skedia(...args)
     if (target === 'all') return this.#healAll(machine)
-    if (target === podTarget) return this.#runOnPod(machine, args)
+    if (target === survivorTarget) return this.#runOnPod(machine, args)
     const before = this.#states()
     const hidden = this.#active()
     const outcome = await machine.skedia(...args)
@@ -96,13 +96,13 @@ export class Claims {
       return outcome
     }
     const hit = action === 'kill' && !args.includes('--power-off') ? [name] : this.#processesOf(name)
-    const own = roles.includes(target) ? hit : this.#processesOf(target)
+    const own = targetRoles.includes(target) ? hit : this.#processesOf(target)
     const touched = hidden.filter(
-      ({ names }) => roles.includes(name) || names.some((one) => own.includes(one)),
+      ({ names }) => targetRoles.includes(name) || names.some((one) => own.includes(one)),
     )
     if (action === 'heal') this.#hidden = hidden.filter((one) => !touched.includes(one))
     if (action === 'cut' && outcome.isOk) this.#hide(hit, hit.length > 1 ? 'supervisor' : name)
-    if (action === 'heal' && (!outcome.isOk || (roles.includes(target) && hit.length > 1)))
+    if (action === 'heal' && (!outcome.isOk || (targetRoles.includes(target) && hit.length > 1)))
       this.knowsAllFaults = false
     if (!outcome.isOk || !this.knowsAllFaults || action === 'cut') return outcome
     const after = this.#states()
@@ -122,7 +122,7 @@ export class Claims {
     )
   }
 
-  async #healAll(machine: Machine): Promise<CommandReply> {
+  async #healAll(machine: LifeMachine): Promise<CommandReply> {
     const before = this.#faulty()
     const outcome = await machine.skedia('heal', 'all')
     this.#hidden = []
@@ -136,15 +136,15 @@ export class Claims {
     )
   }
 
-  async #runOnPod(machine: Machine, args: readonly string[]): Promise<CommandReply> {
+  async #runOnPod(machine: LifeMachine, args: readonly string[]): Promise<CommandReply> {
     const [action = ''] = args
     const before = podStateOf(this.#observer)
     const outcome = await machine.skedia(...args)
     if (!outcome.isOk) return outcome
     sometimes('life: a fault command hits a pod')
     checkPodCommand(this.#observer, { action, changed: outcome.acted?.changed ?? true, before })
-    if (action === 'cut') this.#hide([podTarget], 'supervisor')
-    if (action === 'heal') this.#hidden = this.#hidden.filter(({ names }) => !names.includes(podTarget))
+    if (action === 'cut') this.#hide([survivorTarget], 'supervisor')
+    if (action === 'heal') this.#hidden = this.#hidden.filter(({ names }) => !names.includes(survivorTarget))
     return outcome
   }
 
@@ -208,7 +208,7 @@ export class Claims {
       ...this.#observer.cluster.processes
         .filter(({ name }) => stateOf(name) !== 'running')
         .map(({ name }) => name),
-      ...(isFrozenAlone(this.#observer) ? [podTarget] : []),
+      ...(isFrozenAlone(this.#observer) ? [survivorTarget] : []),
       ...this.#active().flatMap(({ names }) => names),
     ]
   }
@@ -222,7 +222,7 @@ export class Claims {
   #processesOf(name: string): readonly string[] {
     const { cluster } = this.#observer
     const target = parseTarget(name)
-    if (target.kind === 'node') return [target.node, `p${numberOf(target.node)}`]
+    if (target.kind === 'node') return [target.node, `p${processNumberOf(target.node)}`]
     return machinesOf(cluster).find((one) => one.name === name)?.processes ?? [name]
   }
 

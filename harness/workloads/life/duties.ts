@@ -10,15 +10,15 @@ import { secrets } from '../../../lib/api/core/secret.ts'
 import { endpointSlices } from '../../../lib/api/discovery/endpoint-slice.ts'
 import { readText } from '../../../lib/platform/connections/http-text.ts'
 import type { Random } from '../../../lib/platform/random.ts'
-import { runningContainers } from './leftovers.ts'
-import { differs, LifeViolation, type Observer } from './observer.ts'
-import { keysOf, settingsOf, survivor } from './workload.ts'
+import { populatedContainerIds } from './leftovers.ts'
+import { differs, LifeViolation, type LifeObserver } from './observer.ts'
+import { sampleSecretOf, sampleConfigMapOf, survivor } from './workload.ts'
 
 const oracle = 'no difference'
 /** The kubelet's longest crash backoff, and a margin. */
 const restartWithinMs = 360_000
 
-export async function checkDuties(observer: Observer, value: string, random: Random): Promise<void> {
+export async function checkDuties(observer: LifeObserver, value: string, random: Random): Promise<void> {
   await observer.eventually(
     oracle,
     `${survivor} to be ready`,
@@ -39,7 +39,7 @@ export async function checkDuties(observer: Observer, value: string, random: Ran
 }
 
 /** Each volume follows its source, even while the source of another one is missing. */
-async function checkVolumes(observer: Observer, value: string, random: Random): Promise<void> {
+async function checkVolumes(observer: LifeObserver, value: string, random: Random): Promise<void> {
   const follows = (volume: string) =>
     observer.eventually(oracle, `an update of the volume ${volume}`, async () =>
       differs(await (await observer.shell(survivor)).read(`/${volume}/value`), value),
@@ -48,13 +48,13 @@ async function checkVolumes(observer: Observer, value: string, random: Random): 
   const relabel = (label: string) =>
     observer.all(pods).patch(survivor, { metadata: { labels: { value: label } } }, { type: 'merge' })
   await observer.eventually(oracle, 'the API to take the changes', async () => {
-    await observer.all(secrets).update(keysOf(value))
+    await observer.all(secrets).update(sampleSecretOf(value))
     await observer.all(configMaps).deleteCollection({ fieldSelector: 'metadata.name=settings' })
     if (!observer.site.isTimeVirtual || random.int(2) === 0) await relabel(`${value}-first`)
   })
   await follows('keys')
   await observer.eventually(oracle, 'the API to take the changes', async () => {
-    await observer.create(configMaps, settingsOf(value))
+    await observer.create(configMaps, sampleConfigMapOf(value))
     await relabel(value)
   })
   await follows('settings')
@@ -68,7 +68,7 @@ async function checkVolumes(observer: Observer, value: string, random: Random): 
 }
 
 /** A probe's result reaches the pod's status, the EndpointSlice, and the Service's traffic. */
-async function checkReadiness(observer: Observer): Promise<void> {
+async function checkReadiness(observer: LifeObserver): Promise<void> {
   for (const isReady of [false, true])
     await observer.eventually(oracle, `${survivor} to become ${isReady ? '' : 'un'}ready`, async () => {
       const shell = await observer.shell(survivor)
@@ -81,7 +81,7 @@ async function checkReadiness(observer: Observer): Promise<void> {
   })
 }
 
-async function differsInReadiness(observer: Observer, isReady: boolean): Promise<string | undefined> {
+async function differsInReadiness(observer: LifeObserver, isReady: boolean): Promise<string | undefined> {
   const pod = await observer.pod(survivor)
   const { items } = await observer
     .all(endpointSlices)
@@ -93,18 +93,18 @@ async function differsInReadiness(observer: Observer, isReady: boolean): Promise
 }
 
 /** The containers that the statuses call running are exactly those that have processes. */
-function checkStatuses(observer: Observer): Promise<void> {
+function checkStatuses(observer: LifeObserver): Promise<void> {
   return observer.eventually(oracle, 'statuses that say what runs', async () => {
     const reported = (await observer.all(pods).list()).items
       .flatMap(({ status }) => [...(status.initContainerStatuses ?? []), ...(status.containerStatuses ?? [])])
       .filter(({ state }) => state?.running)
       .map(({ containerID = '' }) => containerID.replace(/^.*\/\//, ''))
-    return differs(reported.toSorted(), runningContainers(observer).toSorted())
+    return differs(reported.toSorted(), populatedContainerIds(observer).toSorted())
   })
 }
 
 /** The container starts again after it has exited, or has failed its liveness probe. */
-async function checkRestart(observer: Observer, random: Random): Promise<void> {
+async function checkRestart(observer: LifeObserver, random: Random): Promise<void> {
   const count = async () => (await observer.pod(survivor)).status.containerStatuses?.[0]?.restartCount ?? 0
   const before = await count()
   const shell = await observer.shell(survivor)
@@ -119,7 +119,7 @@ export class PodHistory {
   readonly #phases = new Map<string, string>()
 
   /** @throws LifeViolation */
-  async check(observer: Observer): Promise<void> {
+  async check(observer: LifeObserver): Promise<void> {
     for (const { metadata, status } of (await observer.all(pods).list()).items) {
       const final = this.#phases.get(metadata.uid)
       if (final !== undefined && final !== status.phase)

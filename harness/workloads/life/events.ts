@@ -4,7 +4,7 @@ import { singleFaults } from '../../../lib/faults/arbitraries.ts'
 import type { Fault, FaultKind } from '../../../lib/faults/fault.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { probeEveryMs } from '../../../store/startup/peer-probes.ts'
-import { podTarget } from './pod-claims.ts'
+import { survivorTarget } from './pod-claims.ts'
 
 /** A kind, its relative frequency, and its targets. */
 type Row = readonly [kind: FaultKind, weight: number, targets?: readonly string[]]
@@ -46,7 +46,7 @@ const commands: readonly Row[] = [
   ['split', 3, members],
   ...impairments,
 ]
-const podCommands: Row = ['command', 12, [podTarget, podTarget, podTarget, 'node/n1']]
+const podCommands: Row = ['command', 12, [survivorTarget, survivorTarget, survivorTarget, 'node/n1']]
 const firewalls: Row = ['firewall', 4, members]
 const restarts: readonly Row[] = [
   ['kill', 2, processes],
@@ -59,7 +59,7 @@ const restarts: readonly Row[] = [
 const mixes = {
   life: {
     // The row for the kubelet is there because only its restart adopts running pods.
-    first: [...accidents, ['kill', 4, ['n1']], ...mishaps, ['command', 3, [...members, podTarget]]],
+    first: [...accidents, ['kill', 4, ['n1']], ...mishaps, ['command', 3, [...members, survivorTarget]]],
     later: [...accidents, ...commands, podCommands],
     laterMax: 3,
   },

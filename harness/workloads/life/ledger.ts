@@ -6,7 +6,7 @@ import { sometimes } from '../../../lib/platform/instrumentation/coverage.ts'
 import type { Files } from '../../../lib/platform/files.ts'
 import { prefixEnd, type StoreClient } from '../../../store/client/index.ts'
 import { userDirectory } from './machine.ts'
-import { differs, LifeViolation, type Observer } from './observer.ts'
+import { differs, LifeViolation, type LifeObserver } from './observer.ts'
 import { markerOf, survivor, writeArchive } from './workload.ts'
 
 interface Write {
@@ -27,14 +27,14 @@ export interface Waiver {
 const oracle = 'nothing lost'
 const prefix = '/writes/'
 
-export class Ledger {
+export class LifeLedger {
   /** The loss that the user has accepted. It applies only if the store is replaced before the next check. */
   waiver: Waiver | undefined
   /** The writes above this revision may be on either side of a fork, until the next check. */
   forkRevision = Number.POSITIVE_INFINITY
   /** For each kind of file, the rounds in which one was reported as stored. */
   readonly rounds: Record<'row' | 'image' | 'backup', number[]> = { row: [], image: [], backup: [] }
-  readonly #observer: Observer
+  readonly #observer: LifeObserver
   /** In the order of their acknowledgement. */
   readonly #writes: Write[] = []
   readonly #waived = new Set<Write>()
@@ -45,7 +45,7 @@ export class Ledger {
   /** The pod whose emptyDir has the file `kept`. */
   #scratchOf: string | undefined
 
-  constructor(observer: Observer) {
+  constructor(observer: LifeObserver) {
     this.#observer = observer
   }
 

@@ -10,11 +10,11 @@ import { readContainer } from '../../../kubelet/index.ts'
 import { readState } from '../../../kubelet/state/state-files.ts'
 import { FilesError } from '../../../lib/platform/files.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
-import type { Observer } from './observer.ts'
+import type { LifeObserver } from './observer.ts'
 
 const uidPattern = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/
 
-export function checkLeftovers(observer: Observer): Promise<void> {
+export function checkLeftovers(observer: LifeObserver): Promise<void> {
   return observer.eventually('nothing left over', 'the cleanup', async () => {
     const all = (await observer.all(pods).list()).items
     const volumes = (await observer.all(persistentVolumes).list()).items.map(({ metadata }) => metadata.name)
@@ -31,7 +31,7 @@ export function checkLeftovers(observer: Observer): Promise<void> {
 }
 
 /** The ids of the containers whose cgroups have processes. */
-export function runningContainers(observer: Observer): readonly string[] {
+export function populatedContainerIds(observer: LifeObserver): readonly string[] {
   const { platform, root } = observer.machine
   return cgroupsOf(observer)
     .filter(
@@ -41,7 +41,7 @@ export function runningContainers(observer: Observer): readonly string[] {
 }
 
 /** The first process of each container of a pod. It needs no API, because the pod's logs show its uid. */
-export function containerPids(observer: Observer, pod: string): readonly number[] {
+export function containerPids(observer: LifeObserver, pod: string): readonly number[] {
   const { platform, root } = observer.machine
   const uids = pathsIn(observer, '/var/log/pods')
     .map((path) => path.split(`_${pod}_`)[1])
@@ -54,9 +54,9 @@ export function containerPids(observer: Observer, pod: string): readonly number[
     })
 }
 
-function* leftoversOfMachine(observer: Observer, all: readonly Pod[]): Iterable<string> {
+function* leftoversOfMachine(observer: LifeObserver, all: readonly Pod[]): Iterable<string> {
   const { platform, root, dir } = observer.machine
-  const running = runningContainers(observer)
+  const running = populatedContainerIds(observer)
   const hasOwner = (path: string): boolean => all.some(({ metadata }) => path.includes(metadata.uid))
   for (const path of cgroupsOf(observer)) {
     const container = /[0-9a-f]{64}$/.exec(path)?.[0]
@@ -73,7 +73,7 @@ function* leftoversOfMachine(observer: Observer, all: readonly Pod[]): Iterable<
 }
 
 function* leftoversOfNode(
-  observer: Observer,
+  observer: LifeObserver,
   {
     node,
     own,
@@ -94,7 +94,7 @@ function* leftoversOfNode(
     )
   })
   const isOfSandbox = (path: string) => sandboxes.includes(path.replace(/\.\w+$/, '.json'))
-  const running = runningContainers(observer)
+  const running = populatedContainerIds(observer)
   const strays = [
     ...below('pods').filter((path) => !isOf(live, path)),
     ...[...below('checkpoints'), ...below('logs')].filter((path) => !isOf(own, path)),
@@ -128,7 +128,11 @@ function* leftoversOfNode(
 }
 
 /** The pod addresses in a node's rules that no pod has. */
-async function strayRules(observer: Observer, node: string, all: readonly Pod[]): Promise<readonly string[]> {
+async function strayRules(
+  observer: LifeObserver,
+  node: string,
+  all: readonly Pod[],
+): Promise<readonly string[]> {
   const rules = (await observer.machine.rulesOf?.(node)) ?? ''
   const prefix = observer.cluster.network?.podCidr.replace(/(\.\d+){2}\/\d+$/, '.') ?? ''
   return [...new Set(rules.match(/(\d+\.){3}\d+(?![\d/])/g))]
@@ -139,7 +143,7 @@ async function strayRules(observer: Observer, node: string, all: readonly Pod[])
 }
 
 /** The cgroups of the machine. With cgroup v1, only those of one controller. */
-function cgroupsOf(observer: Observer): readonly string[] {
+function cgroupsOf(observer: LifeObserver): readonly string[] {
   const { platform, root } = observer.machine
   const isV2 = platform.files.exists(`${root}/sys/fs/cgroup/cgroup.controllers`)
   const walk = (directory: string): readonly string[] =>
@@ -149,7 +153,7 @@ function cgroupsOf(observer: Observer): readonly string[] {
   return walk(`/sys/fs/cgroup${isV2 ? '' : '/pids'}/skedia/${observer.cluster.id}`)
 }
 
-function pathsIn({ machine: { platform, root } }: Observer, directory: string): readonly string[] {
+function pathsIn({ machine: { platform, root } }: LifeObserver, directory: string): readonly string[] {
   const names = unlessGone(() => platform.files.list(root + directory)) ?? []
   return names.map((name) => `${directory}/${name}`)
 }

@@ -11,25 +11,25 @@ import type { ClusterStatus } from '../../../cluster/supervisor/cluster-status.t
 import { undoActions } from '../../../lib/faults/actions.ts'
 import { describeFault, type Fault, type FaultEffect, type Injection } from '../../../lib/faults/fault.ts'
 import type { Random } from '../../../lib/platform/random.ts'
-import { Claims } from './claims.ts'
+import { CommandClaims } from './claims.ts'
 import { isImpairment } from './events.ts'
 import { checkDuties, PodHistory } from './duties.ts'
-import { Ledger } from './ledger.ts'
+import { LifeLedger } from './ledger.ts'
 import { checkLeftovers } from './leftovers.ts'
-import type { Machine, Site } from './machine.ts'
-import { differs, LifeViolation, Observer } from './observer.ts'
-import { Operator } from './operator.ts'
+import type { LifeMachine, LifeSite } from './machine.ts'
+import { differs, LifeViolation, LifeObserver } from './observer.ts'
+import { LifeOperator } from './operator.ts'
 import { checkTolerance } from './tolerance.ts'
 import * as workload from './workload.ts'
 
 type Perform = (operation: FaultEffect<'operation'>) => Promise<void>
 
-export class Life<M extends Machine = Machine> {
-  readonly observer: Observer<M>
-  readonly ledger: Ledger
-  readonly operator: Operator
+export class Life<M extends LifeMachine = LifeMachine> {
+  readonly observer: LifeObserver<M>
+  readonly ledger: LifeLedger
+  readonly operator: LifeOperator
   readonly injections: Injection[] = []
-  readonly #claims: Claims
+  readonly #claims: CommandClaims
   readonly #random: Random
   readonly log: (line: string) => void
   readonly #history = new PodHistory()
@@ -40,11 +40,11 @@ export class Life<M extends Machine = Machine> {
    */
   #newcomers: readonly string[] = []
 
-  constructor(site: Site<M>, random: Random, log: (line: string) => void) {
-    this.observer = new Observer(site, log)
-    this.ledger = new Ledger(this.observer)
-    this.#claims = new Claims(this.observer, this.ledger)
-    this.operator = new Operator(this.observer, this.ledger, this.#claims)
+  constructor(site: LifeSite<M>, random: Random, log: (line: string) => void) {
+    this.observer = new LifeObserver(site, log)
+    this.ledger = new LifeLedger(this.observer)
+    this.#claims = new CommandClaims(this.observer, this.ledger)
+    this.operator = new LifeOperator(this.observer, this.ledger, this.#claims)
     this.#random = random
     this.log = log
   }
@@ -56,8 +56,8 @@ export class Life<M extends Machine = Machine> {
     if (!isOk) throw new LifeViolation('the advice works', `skedia up failed: ${JSON.stringify(advice)}`)
     if (observer.site.withStore) return
     await observer.eventually('no difference', 'the workload', async () => {
-      await observer.create(configMaps, workload.settingsOf('first'))
-      await observer.create(secrets, workload.keysOf('first'))
+      await observer.create(configMaps, workload.sampleConfigMapOf('first'))
+      await observer.create(secrets, workload.sampleSecretOf('first'))
       await observer.create(services, workload.databaseService)
       await observer.create(statefulSets, workload.database)
       await observer.create(deployments, workload.bystanders)

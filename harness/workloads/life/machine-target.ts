@@ -10,15 +10,15 @@ import { isMember } from '../../../lib/faults/active/fault-target.ts'
 import { type FaultEffect, isAppliedBy, type UntimedFault } from '../../../lib/faults/fault.ts'
 import { type Undo, UnsupportedFault } from '../../../lib/faults/target.ts'
 import { messageOf, unreachable } from '../../../lib/platform/assert.ts'
-import type { Machine } from './machine.ts'
-import { LifeViolation, type Observer } from './observer.ts'
-import { rotate } from './rotation.ts'
+import type { LifeMachine } from './machine.ts'
+import { LifeViolation, type LifeObserver } from './observer.ts'
+import { rotateClusterKeys } from './rotation.ts'
 import { survivor } from './workload.ts'
 
 /** Injects one event. Most events leave the repair to the operator: whatever they stop stays down. */
 export async function injectInto(
-  observer: Observer,
-  machine: Machine,
+  observer: LifeObserver,
+  machine: LifeMachine,
   fault: UntimedFault,
 ): Promise<Undo | void> {
   if (!isAppliedBy('life', fault)) throw new UnsupportedFault('a machine', fault)
@@ -47,7 +47,7 @@ export async function injectInto(
       await machine.skedia('upgrade')
       return undefined
     case 'rotate':
-      return rotate(observer, fault)
+      return rotateClusterKeys(observer, fault)
     case 'clock-step':
       return machine.stepClock(fault.offsetMs)
     case 'full-disk':
@@ -74,13 +74,13 @@ export async function injectInto(
 }
 
 /** @throws LifeViolation */
-async function down(machine: Machine): Promise<void> {
+async function down(machine: LifeMachine): Promise<void> {
   const { isOk } = await machine.skedia('down')
   const left = machine.processes().find(({ name }) => /^[a-z]\d+$/.test(name))
   if (isOk && left) throw new LifeViolation('commands are true', `${left.name} is left after skedia down`)
 }
 
-async function breakNodeDisk(observer: Observer, name: string): Promise<Undo> {
+async function breakNodeDisk(observer: LifeObserver, name: string): Promise<Undo> {
   const undo = await observer.machine.makeReadOnly(`${observer.machine.dir}/nodes/${name}`)
   await observer.eventually('status is true', `${name} to stop attracting pods`, async () => {
     const { spec } = await observer.all(nodes).get(name)
@@ -89,7 +89,7 @@ async function breakNodeDisk(observer: Observer, name: string): Promise<Undo> {
   return undo
 }
 
-async function move({ machine }: Observer, keepsOld: boolean): Promise<void> {
+async function move({ machine }: LifeObserver, keepsOld: boolean): Promise<void> {
   const from = machine.dir
   const to = machine.dir.replace(/\d*$/, (number) => `${Number(number) + 1}`)
   await (await machine.copy(from))(to)
@@ -97,7 +97,7 @@ async function move({ machine }: Observer, keepsOld: boolean): Promise<void> {
   machine.dir = to
 }
 
-async function revertMember(observer: Observer, name: string): Promise<void> {
+async function revertMember(observer: LifeObserver, name: string): Promise<void> {
   const { machine } = observer
   const directory = `${machine.dir}/data/${name}`
   await machine.skedia('kill', name, '--no-measure')
@@ -119,7 +119,7 @@ async function revertMember(observer: Observer, name: string): Promise<void> {
 }
 
 /** Puts back an old copy of a node's directory, after containers have restarted and pods have changed. */
-async function revertNode(observer: Observer, name: string, reboot: () => Promise<void>): Promise<void> {
+async function revertNode(observer: LifeObserver, name: string, reboot: () => Promise<void>): Promise<void> {
   const { machine } = observer
   const directory = `${machine.dir}/nodes/${name}`
   await reboot()
@@ -140,7 +140,7 @@ async function revertNode(observer: Observer, name: string, reboot: () => Promis
 
 const fillerLabels = { role: 'filler' }
 
-async function fillStore(observer: Observer): Promise<Undo> {
+async function fillStore(observer: LifeObserver): Promise<Undo> {
   const stringData = { filler: 'x'.repeat(Math.min(700_000, observer.machine.quotaBytes / 40)) }
   const secret = {
     apiVersion: 'v1',
@@ -166,7 +166,7 @@ async function fillStore(observer: Observer): Promise<Undo> {
 
 /** Breaks admission until the operator repairs it, with the command that `status` prints. */
 async function breakAdmission(
-  observer: Observer,
+  observer: LifeObserver,
   { by, of }: FaultEffect<'broken-admission'>,
 ): Promise<void> {
   const apiVersion = 'admissionregistration.k8s.io/v1'

@@ -1,5 +1,5 @@
 /** The machine on which a cluster lives: a simulated one (`sim/`), or namespaces on a loop file (`real/`). */
-import type { ApiClient } from '../../../lib/client/index.ts'
+import type { ComponentClient } from '../../../lib/client/index.ts'
 import type { TlsIdentity } from '../../../lib/platform/network.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import type { StoreClient } from '../../../store/client/index.ts'
@@ -26,7 +26,7 @@ export interface ProcessEntry {
   readonly isPaused: boolean
 }
 
-export interface Site<M extends Machine = Machine> {
+export interface LifeSite<M extends LifeMachine = LifeMachine> {
   /** The machines that have not been destroyed. */
   readonly machines: readonly M[]
   /** Whether waiting for a minute costs next to nothing. */
@@ -37,7 +37,7 @@ export interface Site<M extends Machine = Machine> {
   check?(): Promise<void>
 }
 
-export interface Machine {
+export interface LifeMachine {
   readonly address: string
   /** The observer's platform. It reaches the machine's addresses, and sees its paths below `root`. */
   readonly platform: Platform
@@ -52,7 +52,7 @@ export interface Machine {
   /** Runs `skedia` on the cluster. `up` detaches. */
   skedia(...args: readonly string[]): Promise<CommandReply>
   /** A client, by default with the administrator's present credentials. */
-  api(identity?: TlsIdentity): ApiClient
+  api(identity?: TlsIdentity): ComponentClient
   shell(containerId: string): ContainerShell
   /** The cluster's processes, from the kernel's table. */
   processes(): readonly ProcessEntry[]

@@ -7,9 +7,9 @@ import type { ApiObject, ResourceClient } from '../../../lib/client/index.ts'
 import { type ClusterFile, readClusterFile } from '../../../cluster/definition/cluster-file.ts'
 import { defined, messageOf } from '../../../lib/platform/assert.ts'
 import { sleep } from '../../../lib/platform/clock.ts'
-import type { ContainerShell, Machine, Site } from './machine.ts'
+import type { ContainerShell, LifeMachine, LifeSite } from './machine.ts'
 
-export type Oracle =
+export type LifeOracleName =
   | 'no difference'
   | 'nothing left over'
   | 'nothing lost'
@@ -19,8 +19,8 @@ export type Oracle =
   | 'the advice works'
 
 export class LifeViolation extends Error {
-  readonly oracle: Oracle
-  constructor(oracle: Oracle, message: string) {
+  readonly oracle: LifeOracleName
+  constructor(oracle: LifeOracleName, message: string) {
     super(`${oracle}: ${message}`)
     this.oracle = oracle
   }
@@ -31,11 +31,11 @@ const patienceMs = 150_000
 const pollMs = 100
 const notableMs = 2_000
 
-export class Observer<M extends Machine = Machine> {
-  readonly site: Site<M>
+export class LifeObserver<M extends LifeMachine = LifeMachine> {
+  readonly site: LifeSite<M>
   readonly #log: (line: string) => void
 
-  constructor(site: Site<M>, log: (line: string) => void) {
+  constructor(site: LifeSite<M>, log: (line: string) => void) {
     this.#log = log
     this.site = site
   }
@@ -59,7 +59,7 @@ export class Observer<M extends Machine = Machine> {
     return defined(this.definitionOf(this.machine), 'cluster.json')
   }
 
-  definitionOf({ platform, root, dir }: Machine): ClusterFile | undefined {
+  definitionOf({ platform, root, dir }: LifeMachine): ClusterFile | undefined {
     return readClusterFile(platform.files, root + dir)
   }
 
@@ -100,7 +100,7 @@ export class Observer<M extends Machine = Machine> {
 
   /** Waits until `check` neither throws nor returns a problem. @throws LifeViolation */
   async eventually(
-    oracle: Oracle,
+    oracle: LifeOracleName,
     what: string,
     check: () => Promise<string | false | undefined | void>,
     withinMs = patienceMs,

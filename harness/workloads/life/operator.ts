@@ -4,14 +4,14 @@ import type { ClusterStatus } from '../../../cluster/supervisor/cluster-status.t
 import type { FaultKind, UntimedFault } from '../../../lib/faults/fault.ts'
 import type { Undo } from '../../../lib/faults/target.ts'
 import { sometimes } from '../../../lib/platform/instrumentation/coverage.ts'
-import type { Problem } from '../../../lib/component/problem.ts'
+import type { ReportedProblem } from '../../../lib/component/problem.ts'
 import { defined } from '../../../lib/platform/assert.ts'
-import { type CommandReply, type Site, tendOnce } from './advice.ts'
-import type { Claims } from './claims.ts'
-import type { Ledger } from './ledger.ts'
-import { type Machine, userDirectory } from './machine.ts'
+import { type CommandReply, type AdviceSite, tendOnce } from './advice.ts'
+import type { CommandClaims } from './claims.ts'
+import type { LifeLedger } from './ledger.ts'
+import { type LifeMachine, userDirectory } from './machine.ts'
 import { injectInto } from './machine-target.ts'
-import { LifeViolation, type Observer } from './observer.ts'
+import { LifeViolation, type LifeObserver } from './observer.ts'
 
 const oracle = 'the advice works'
 
@@ -29,30 +29,34 @@ const remedies: Partial<Record<FaultKind, RegExp>> = {
 const recoveryMs = { withPods: 480_000, withoutPods: 120_000 }
 const backupPath = `${userDirectory}/newest.tar`
 
-export class Operator implements Site {
+export class LifeOperator implements AdviceSite {
   /** The addresses of the machines that were destroyed. */
   readonly destroyed: string[] = []
   /** Whether so many members have lost their data that no quorum can return. */
   isMajorityLost = false
   /** The newest backup, and the last revision that it must have. */
   backup: { readonly bytes: Uint8Array; readonly revision: number } | undefined
-  readonly #observer: Observer
-  readonly #ledger: Ledger
-  readonly #claims: Claims
-  readonly #lasting = new Set<{ readonly machine: Machine; readonly kind: FaultKind; readonly undo: Undo }>()
+  readonly #observer: LifeObserver
+  readonly #ledger: LifeLedger
+  readonly #claims: CommandClaims
+  readonly #lasting = new Set<{
+    readonly machine: LifeMachine
+    readonly kind: FaultKind
+    readonly undo: Undo
+  }>()
   /** The pids of supervisors that were sent SIGTERM. Their `status` shows ✓ until they stop a process. */
-  readonly #stopping = new Map<Machine, number>()
+  readonly #stopping = new Map<LifeMachine, number>()
   #status: ClusterStatus | undefined
   #complaint = ''
 
-  constructor(observer: Observer, ledger: Ledger, claims: Claims) {
+  constructor(observer: LifeObserver, ledger: LifeLedger, claims: CommandClaims) {
     this.#claims = claims
     this.#observer = observer
     this.#ledger = ledger
   }
 
   /** Injects a fault. It lasts until the advice names it, or until `endFaults`. */
-  async suffer(machine: Machine, fault: UntimedFault): Promise<void> {
+  async suffer(machine: LifeMachine, fault: UntimedFault): Promise<void> {
     const pid = fault.kind === 'stop' && fault.target === 'supervisor' ? supervisorPidOf(machine) : undefined
     if (pid !== undefined) this.#stopping.set(machine, pid)
     const undo = await injectInto(this.#observer, machine, fault)
@@ -66,7 +70,7 @@ export class Operator implements Site {
       if (supervisorPidOf(machine) !== pid) this.#stopping.delete(machine)
   }
 
-  async endFaults(isChosen: (kind: FaultKind, machine: Machine) => boolean = () => true): Promise<void> {
+  async endFaults(isChosen: (kind: FaultKind, machine: LifeMachine) => boolean = () => true): Promise<void> {
     for (const fault of this.#lasting)
       if (isChosen(fault.kind, fault.machine) && this.#lasting.delete(fault)) await fault.undo()
   }
@@ -77,7 +81,7 @@ export class Operator implements Site {
    */
   async recover(): Promise<ClusterStatus> {
     const observer = this.#observer
-    const hasJournal = ({ platform, root, dir }: Machine) =>
+    const hasJournal = ({ platform, root, dir }: LifeMachine) =>
       platform.files.exists(root + clusterPaths(dir).journal)
     const isIdle = () => {
       this.#forgetStopped()
@@ -141,7 +145,7 @@ export class Operator implements Site {
   }
 
   /** The fixes to follow. A fork has a sequence for each history, so choose one. @throws LifeViolation */
-  #choose({ code, message, fixes }: Problem): Problem['fixes'] {
+  #choose({ code, message, fixes }: ReportedProblem): ReportedProblem['fixes'] {
     if (code === 'member-link-blocked') sometimes('life: status reports a firewall')
     if (code !== 'member-forked') return fixes
     const { forkRevision } = this.#ledger
@@ -169,6 +173,6 @@ export class Operator implements Site {
   }
 }
 
-function supervisorPidOf(machine: Machine): number | undefined {
+function supervisorPidOf(machine: LifeMachine): number | undefined {
   return machine.processes().find(({ name }) => name === 'supervisor')?.pid
 }

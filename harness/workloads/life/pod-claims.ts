@@ -1,21 +1,21 @@
 /** What the fault commands and `status` say about a pod, against the processes in its cgroups. */
 import { isOfKind } from '../../../lib/faults/active/fault-target.ts'
 import { containerPids } from './leftovers.ts'
-import { LifeViolation, type Observer } from './observer.ts'
+import { LifeViolation, type LifeObserver } from './observer.ts'
 import { survivor } from './workload.ts'
 
-export const podTarget: string = `pod/default/${survivor}`
+export const survivorTarget: string = `pod/default/${survivor}`
 
 /** By pid, whether each process of the pod is stopped. */
 type PodState = ReadonlyMap<number, boolean>
 
-export function podStateOf(observer: Observer): PodState {
+export function podStateOf(observer: LifeObserver): PodState {
   const pids = observer.site.withStore ? [] : containerPids(observer, survivor)
   return new Map(pids.map((pid) => [pid, observer.machine.isStopped(pid)]))
 }
 
 /** Whether the pod has a freeze of its own. A paused kubelet may mean that its whole machine is frozen. */
-export function isFrozenAlone(observer: Observer): boolean {
+export function isFrozenAlone(observer: LifeObserver): boolean {
   const hasFrozenNode = observer.machine
     .processes()
     .some(({ name, isPaused }) => isOfKind(name, 'kubelet') && isPaused)
@@ -28,7 +28,7 @@ export function isFrozenAlone(observer: Observer): boolean {
  * @throws LifeViolation
  */
 export function checkPodCommand(
-  observer: Observer,
+  observer: LifeObserver,
   {
     action,
     changed,
@@ -46,6 +46,6 @@ export function checkPodCommand(
   if (found)
     throw new LifeViolation(
       'commands are true',
-      `skedia ${action} ${podTarget} reports ${changed ? 'a' : 'no'} change, but ${found}`,
+      `skedia ${action} ${survivorTarget} reports ${changed ? 'a' : 'no'} change, but ${found}`,
     )
 }

@@ -1,17 +1,23 @@
-/** The event `rotate`, and its own oracle: the old certificate and the old token are refused afterwards. */
+/**
+ * The event `rotateClusterKeys`, and its own oracle: the old certificate and the old token are refused
+ * afterwards.
+ */
 import { tokenReviews } from '../../../lib/api/authentication/token-review.ts'
 import { nodes } from '../../../lib/api/core/node.ts'
 import { clusterIdentity } from '../../../cluster/state/pki/identities.ts'
 import type { FaultEffect } from '../../../lib/faults/fault.ts'
 import type { Undo } from '../../../lib/faults/target.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
-import { differs, LifeViolation, type Observer } from './observer.ts'
+import { differs, LifeViolation, type LifeObserver } from './observer.ts'
 import { survivor, tokenPath } from './workload.ts'
 
 const oracle = 'nothing left over'
 
 /** Rotates the keys. Resolves with the check, which must run once `status` shows ✓ again. */
-export async function rotate(observer: Observer, { by, steps }: FaultEffect<'rotate'>): Promise<Undo> {
+export async function rotateClusterKeys(
+  observer: LifeObserver,
+  { by, steps }: FaultEffect<'rotate'>,
+): Promise<Undo> {
   const { machine } = observer
   const { files } = machine.platform
   const identity = () => clusterIdentity(files, machine.root + machine.dir, 'admin')

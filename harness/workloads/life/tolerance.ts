@@ -3,8 +3,8 @@ import { jobs } from '../../../lib/api/batch/job.ts'
 import { machinesOf } from '../../../cluster/definition/machines.ts'
 import type { ClusterStatus } from '../../../cluster/supervisor/cluster-status.ts'
 import { sometimes } from '../../../lib/platform/instrumentation/coverage.ts'
-import type { Ledger } from './ledger.ts'
-import type { Observer } from './observer.ts'
+import type { LifeLedger } from './ledger.ts'
+import type { LifeObserver } from './observer.ts'
 import { jobOutside } from './workload.ts'
 
 const oracle = 'status is true'
@@ -14,8 +14,8 @@ const neededKinds = { a: 'apiserver', c: 'controller-manager', s: 'scheduler', n
 
 /** @throws LifeViolation */
 export async function checkTolerance(
-  observer: Observer,
-  ledger: Ledger,
+  observer: LifeObserver,
+  ledger: LifeLedger,
   status: ClusterStatus,
 ): Promise<void> {
   const { toleratesLosing, toleratesLosingMachines = 0 } = status
@@ -50,7 +50,7 @@ export async function checkTolerance(
 }
 
 /** Checks that a Job finishes. With stand-ins, checks only that one component of each kind runs. */
-async function checkWork(observer: Observer, nodes: readonly string[]): Promise<void> {
+async function checkWork(observer: LifeObserver, nodes: readonly string[]): Promise<void> {
   const job = jobOutside(`without-${Math.round(observer.machine.platform.clock.monotonicMs())}`, nodes)
   await observer.eventually(oracle, `work without ${nodes.join(' and ')}`, async () => {
     const running = runningOf(observer)
@@ -63,7 +63,7 @@ async function checkWork(observer: Observer, nodes: readonly string[]): Promise<
   })
 }
 
-function runningOf({ site }: Observer): readonly string[] {
+function runningOf({ site }: LifeObserver): readonly string[] {
   return site.machines
     .flatMap((one) => one.processes())
     .filter(({ isPaused }) => !isPaused)

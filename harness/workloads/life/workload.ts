@@ -14,10 +14,10 @@ import { type ImageDescription, writeLayout } from '../../../kubelet/images/imag
 import { webImages } from '../../../kubelet/images/web-image.ts'
 import { machineArchitecture } from '../../../kubelet/index.ts'
 import { defined } from '../../../lib/platform/assert.ts'
-import { type Machine, registryDirectory, userDirectory } from './machine.ts'
+import { type LifeMachine, registryDirectory, userDirectory } from './machine.ts'
 
 /** Shell scripts. The simulation has a model of each. */
-export const programs = {
+export const lifePrograms = {
   /** Serves the files in /scratch, among them those for its probes. */
   serve:
     'touch /scratch/ready /scratch/alive; echo started; httpd -f -p 8080 -h /scratch & trap exit TERM; wait',
@@ -28,12 +28,12 @@ export const programs = {
   linger: 'exec sleep 2000000000',
 } as const
 
-export type Program = keyof typeof programs
+export type LifeProgramName = keyof typeof lifePrograms
 
 const sampleImage = 'skedia.local/web:1'
 
-function container(program: Program, more: Partial<Container> = {}): Container {
-  return { name: 'main', image: sampleImage, command: ['sh', '-c', programs[program]], ...more }
+function container(program: LifeProgramName, more: Partial<Container> = {}): Container {
+  return { name: 'main', image: sampleImage, command: ['sh', '-c', lifePrograms[program]], ...more }
 }
 
 function podOf(name: string, spec: PodSpec): Pod {
@@ -41,11 +41,11 @@ function podOf(name: string, spec: PodSpec): Pod {
   return { apiVersion: 'v1', kind: 'Pod', metadata, spec: { terminationGracePeriodSeconds: 3, ...spec } }
 }
 
-export function settingsOf(value: string): ConfigMap {
+export function sampleConfigMapOf(value: string): ConfigMap {
   return { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'settings' }, data: { value } }
 }
 
-export function keysOf(value: string): Secret {
+export function sampleSecretOf(value: string): Secret {
   return { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'keys' }, stringData: { value } }
 }
 
@@ -176,14 +176,14 @@ export function markerOf(kind: 'loaded' | 'pulled', round: number): string {
   return `${kind} ${round}\n`.repeat(1000)
 }
 
-function imageOf({ busybox }: Machine, kind: 'loaded' | 'pulled', round: number): ImageDescription {
+function imageOf({ busybox }: LifeMachine, kind: 'loaded' | 'pulled', round: number): ImageDescription {
   const base = defined(webImages(busybox, machineArchitecture())[0], 'the sample image')
   const marker = { type: 'file', path: 'marker', content: markerOf(kind, round), mode: 0o644 } as const
   return { ...base, name: `skedia.local/${kind}:${round}`, layers: [...base.layers, [marker]] }
 }
 
 /** Writes an archive for `skedia image load`, and returns its path on the machine. */
-export async function writeArchive(machine: Machine, round: number): Promise<string> {
+export async function writeArchive(machine: LifeMachine, round: number): Promise<string> {
   const path = `${userDirectory}/image`
   machine.platform.files.removeTree(machine.root + path)
   await writeLayout(machine.platform, machine.root + path, [imageOf(machine, 'loaded', round)])
@@ -191,7 +191,7 @@ export async function writeArchive(machine: Machine, round: number): Promise<str
 }
 
 /** Puts `pulled:<round>` into the machine's registry. */
-export async function pushImage(machine: Machine, round: number): Promise<void> {
+export async function pushImage(machine: LifeMachine, round: number): Promise<void> {
   const { files } = machine.platform
   const layout = `${machine.root}${registryDirectory}/layout`
   const repository = `${machine.root}${registryDirectory}/v2/pulled`

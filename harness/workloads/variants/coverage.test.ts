@@ -2,9 +2,14 @@
 import t from 'tap'
 import { nodes } from '../../../lib/api/core/node.ts'
 import { isArray, isObject, fieldOf, withValueAt } from '../../../lib/api/meta/json.ts'
-import { definitionByGvk, definitionOf, structOf, type TypeSchema } from '../../../lib/api/meta/schema.ts'
+import {
+  definitionByGvk,
+  schemaDefinitionOf,
+  structOf,
+  type TypeSchema,
+} from '../../../lib/api/meta/schema.ts'
 import { isInvalid } from '../../../lib/api/meta/status.ts'
-import { type ApiBackend, clientOf, type Write } from '../../../lib/client/model/api-backend.ts'
+import { type ApiBackend, clientOfBackend, type ApiWrite } from '../../../lib/client/model/api-backend.ts'
 import { emptyClient } from '../../../lib/client/model/discovery.ts'
 import { ModelApi } from '../../../lib/client/model/model-api.ts'
 import { ObjectLog } from '../../../lib/client/model/object-log.ts'
@@ -15,7 +20,7 @@ import { modelBackend } from '../../sim/layers/controllers/model-client.ts'
 import { noRequestFaults, RequestFaults } from '../../sim/faults/request-faults.ts'
 import { ModelLink } from '../../sim/run/model-link.ts'
 import { Simulation } from '../../sim/run/simulation.ts'
-import { type Action, actionsRule, simplerActions } from '../actions.ts'
+import { type UserAction, actionsRule, simplerActions } from '../actions.ts'
 import { modelWorkloads } from '../catalog.ts'
 import { Users } from '../users.ts'
 
@@ -97,7 +102,7 @@ const actions = modelWorkloads
       }).flat()
     }),
   )
-  .map((action, index): Action => ({ ...action, atMs: index * 20 }))
+  .map((action, index): UserAction => ({ ...action, atMs: index * 20 }))
 
 async function play() {
   const simulation = new Simulation(1n)
@@ -108,7 +113,7 @@ async function play() {
   const process = world.startProcess({ name: 'user', machine: world.machine('user') })
   const link = new ModelLink(simulation, faults, process, 'a1')
   const backend = modelBackend(new ModelApi(outside, objects), link, { isClosed: false })
-  const writes: Write[] = []
+  const writes: ApiWrite[] = []
   const refusals: string[] = []
   const write: ApiBackend['write'] = async (request) => {
     if (!kinds.includes(request.kind.kind) || request.subresource) return backend.write(request)
@@ -124,7 +129,9 @@ async function play() {
         })
     return backend.write(request)
   }
-  const clients = [clientOf({ ...backend, write }, () => ({ author: 'user', process: 'user' }), emptyClient)]
+  const clients = [
+    clientOfBackend({ ...backend, write }, () => ({ author: 'user', process: 'user' }), emptyClient),
+  ]
   const { signal } = new TaskGroup((error) => simulation.violate('users', messageOf(error)))
   const users = new Users({
     platform: outside,
@@ -145,13 +152,13 @@ async function play() {
 }
 
 /** For each field of each type that occurs in a spec, as `Type.field`, whether a write sets it. */
-function fieldsOf(writes: readonly Write[]): ReadonlyMap<string, boolean> {
+function fieldsOf(writes: readonly ApiWrite[]): ReadonlyMap<string, boolean> {
   const fields = new Map<string, boolean>()
   const visit = (value: unknown, type: TypeSchema | undefined): void => {
     if (isArray(value)) for (const item of value) visit(item, type)
     const struct = type && structOf(type)
     if (!struct || !isObject(value)) return
-    for (const [name, field] of definitionOf(struct).fields) {
+    for (const [name, field] of schemaDefinitionOf(struct).fields) {
       if (['apiVersion', 'kind', 'metadata', 'status'].includes(name)) continue
       const key = `${struct.split('.').at(-1)}.${name}`
       fields.set(key, fields.get(key) === true || value[name] !== undefined)

@@ -1,6 +1,6 @@
 /** The variants of pods: what the scheduler reads, and what the kubelet's admission and pod plan read. */
 import type { JsonObject } from '../../../lib/api/meta/json.ts'
-import { imageOf } from '../manifests.ts'
+import { sampleImageOf } from '../manifests.ts'
 import type { VariantTable } from './variant.ts'
 
 const hostname = 'kubernetes.io/hostname'
@@ -17,7 +17,7 @@ export function avoiding(node: string): JsonObject {
 
 const running = (name: string, script: string, more: object = {}) => ({
   name,
-  image: imageOf(1),
+  image: sampleImageOf(1),
   command: ['sh', '-c', script],
   ...more,
 })

@@ -6,7 +6,7 @@ import type { KubeObject } from '../../../lib/api/kind.ts'
 import type { JsonObject } from '../../../lib/api/meta/json.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { pick, type Random } from '../../../lib/platform/random.ts'
-import { edited } from '../field-paths.ts'
+import { withFieldsSet } from '../field-paths.ts'
 
 /** Values by path, as in `field-paths.ts`. */
 export type Variant = JsonObject | ((object: KubeObject) => JsonObject)
@@ -38,7 +38,7 @@ export function variantSampler(random: Random): (groups: readonly VariantGroup[]
 
 export function withVariants(object: KubeObject, variants: readonly Variant[]): KubeObject {
   return variants.reduce<KubeObject>(
-    (result, variant) => edited(result, typeof variant === 'function' ? variant(result) : variant),
+    (result, variant) => withFieldsSet(result, typeof variant === 'function' ? variant(result) : variant),
     object,
   )
 }

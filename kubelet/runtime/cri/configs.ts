@@ -7,7 +7,7 @@ import { trusted } from '../../../lib/api/meta/json.ts'
 import type { SandboxRequest } from '../../network/pod-network.ts'
 import { maskedPaths, readonlyPaths } from '../oci/config-json.ts'
 import type { ContainerResources, ContainerSpec } from '../oci-runtime.ts'
-import type { ContainerConfig, CriResources, SandboxConfig, SecurityContext } from './messages.ts'
+import type { ContainerConfig, CriResources, SandboxConfig, CriSecurityContext } from './messages.ts'
 
 const recordAnnotation = 'skedia.dev/note'
 
@@ -124,7 +124,7 @@ export function criResourcesOf(resources: ContainerResources): CriResources {
 function securityContextOf(
   spec: ContainerSpec,
   { sandbox, targetId, seccompPathOf }: ContainerFacts,
-): SecurityContext {
+): CriSecurityContext {
   const { security } = spec
   const { seccomp, appArmor } = security
   const [user = '', imageGroup = ''] = spec.user.split(':')

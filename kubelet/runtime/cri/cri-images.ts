@@ -2,7 +2,7 @@
 import { isObject } from '../../../lib/api/meta/json.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { type Image, ImageError, type ImageService, type ImageSummary } from '../../images/image-service.ts'
-import { parseConfigFile } from '../../images/manifest.ts'
+import { parseImageConfig } from '../../images/manifest.ts'
 import { formatReference, parseReference } from '../../images/reference.ts'
 import type { RpcClient } from '../../rpc/socket-rpc.ts'
 import { cri, type CriImage } from './messages.ts'
@@ -50,7 +50,7 @@ async function describe(client: RpcClient, spec: { readonly image: string }): Pr
   const details: unknown = JSON.parse(info?.['info'] ?? '{}')
   if (!isObject(details) || !isObject(details['imageSpec']))
     throw new Error(`the runtime's status of image ${spec.image} has no imageSpec, which this kubelet needs`)
-  const { config } = parseConfigFile(new TextEncoder().encode(JSON.stringify(details['imageSpec'])))
+  const { config } = parseImageConfig(new TextEncoder().encode(JSON.stringify(details['imageSpec'])))
   return { ...summaryOf(image), config, layers: [] }
 }
 

@@ -13,7 +13,7 @@ import type {
   PodConnection,
   PodHttpRequest,
   PodNetwork,
-  Sandbox,
+  PodSandbox,
   SandboxRequest,
 } from '../../network/pod-network.ts'
 import { type RpcClient, unlessNotFound } from '../../rpc/socket-rpc.ts'
@@ -76,7 +76,7 @@ export class CriSandboxes implements PodNetwork {
     return this.#problem
   }
 
-  async setUp(request: SandboxRequest): Promise<Sandbox> {
+  async setUp(request: SandboxRequest): Promise<PodSandbox> {
     const earlier = await this.#listed(request.podUid)
     // An earlier call that timed out may have left a sandbox running.
     for (const { id } of earlier) await this.tearDown(id)
@@ -103,7 +103,7 @@ export class CriSandboxes implements PodNetwork {
       await this.#options.client.call(cri.removeSandbox, { id })
   }
 
-  async list(): Promise<readonly Sandbox[]> {
+  async list(): Promise<readonly PodSandbox[]> {
     return await Promise.all((await this.#listed()).map((one) => this.#describe(one)))
   }
 
@@ -153,7 +153,7 @@ export class CriSandboxes implements PodNetwork {
       .filter(({ request }) => podUid === undefined || request.podUid === podUid)
   }
 
-  async #describe(listed: Listed): Promise<Sandbox> {
+  async #describe(listed: Listed): Promise<PodSandbox> {
     const { id, request } = listed
     const { podUid, podNamespace, podName, usesHostIpc, usesHostPid, runtimeHandler } = request
     const { status = {} } = await this.#options.client.call(cri.sandboxStatus, { id })

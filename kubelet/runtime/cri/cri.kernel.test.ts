@@ -1,12 +1,12 @@
 /** Tests the kubelet with a real containerd. */
 import t from 'tap'
 import { isPodReady } from '../../../lib/api/core/pod-conditions.ts'
-import { encodeMessage } from '../../../lib/platform/encoding/protobuf/sparse.ts'
+import { encodeSparseMessage } from '../../../lib/platform/encoding/protobuf/sparse.ts'
 import { createCriNodeHost } from '../../index.ts'
 import { listenRpc } from '../../rpc/socket-rpc.ts'
 import { runtimeHandlerOf } from '../../pods/runtime-handler.ts'
 import { Containerd } from '../../testing/containerd.ts'
-import { podOf } from '../../testing/pod-fixtures.ts'
+import { podWithSpec } from '../../testing/pod-fixtures.ts'
 import { RealNode } from '../../testing/real-node.ts'
 import { testCleanUp, testRuntime } from '../runtime.conformance.ts'
 import { cri } from './messages.ts'
@@ -47,7 +47,7 @@ t.test('a runtime with the systemd cgroup driver is refused at startup', async (
   const endpoint = `${node.dir}/systemd.sock`
   const listener = await listenRpc(node.platform.network, endpoint, (call) => {
     call.onMessage = () => {
-      const config = encodeMessage(cri.config.response, { linux: { cgroupDriver: 'systemd' } })
+      const config = encodeSparseMessage(cri.config.response, { linux: { cgroupDriver: 'systemd' } })
       call.send(call.path === cri.config.path ? config : new Uint8Array())
       call.finish({ code: 0, message: '' })
     }
@@ -62,7 +62,11 @@ t.test('a pod that needs a feature that the runtime lacks is refused', async (t)
   t.equal(pod.status?.reason, 'SupplementalGroupsPolicyNotSupported')
   const spec = { containers: [], hostUsers: false }
   await t.rejects(
-    runtimeHandlerOf({ client: node.api.client, host: node.host }, podOf(spec), new AbortController().signal),
+    runtimeHandlerOf(
+      { client: node.api.client, host: node.host },
+      podWithSpec(spec),
+      new AbortController().signal,
+    ),
     /hostUsers/,
   )
 })

@@ -123,7 +123,7 @@ const image = {
 
 export type SandboxConfig = MessageOf<typeof sandboxConfig>
 export type ContainerConfig = MessageOf<typeof containerConfig>
-export type SecurityContext = MessageOf<typeof securityContext>
+export type CriSecurityContext = MessageOf<typeof securityContext>
 export type CriResources = MessageOf<typeof resources>
 export type CriStatus = MessageOf<typeof containerStatus>
 export type CriImage = MessageOf<typeof image>

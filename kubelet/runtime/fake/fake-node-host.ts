@@ -7,9 +7,9 @@ import type { SimulatedPodFaults } from '../../../lib/platform/simulated-pod-fau
 import { NetworkError } from '../../../lib/platform/network.ts'
 import { type Image, ImageError, type ImageService } from '../../images/image-service.ts'
 import { formatReference, parseReference } from '../../images/reference.ts'
-import type { PodConnection, PodNetwork, Sandbox, SandboxRequest } from '../../network/pod-network.ts'
+import type { PodConnection, PodNetwork, PodSandbox, SandboxRequest } from '../../network/pod-network.ts'
 import type { MachineFacts, MachineUsage, NodeHost, PodCheckpoints } from '../../host/node-host.ts'
-import type { Pod } from '../../pods/pod.ts'
+import type { KubeletPod } from '../../pods/pod.ts'
 import type { StorageHost } from '../../volumes/storage-host.ts'
 import type { VolumeHost } from '../../volumes/volume-host.ts'
 import { FakeRuntime } from './fake-runtime.ts'
@@ -175,7 +175,7 @@ function hexOf(text: string): string {
 class FakeNetwork implements PodNetwork {
   readonly #clock: Clock
   readonly #prefix: string
-  readonly #sandboxes = new Map<string, Sandbox>()
+  readonly #sandboxes = new Map<string, PodSandbox>()
   #next = 2
 
   constructor(clock: Clock, podCidr: string) {
@@ -187,8 +187,8 @@ class FakeNetwork implements PodNetwork {
     return undefined
   }
 
-  async setUp(request: SandboxRequest): Promise<Sandbox> {
-    const sandbox: Sandbox = {
+  async setUp(request: SandboxRequest): Promise<PodSandbox> {
+    const sandbox: PodSandbox = {
       id: request.id,
       podUid: request.podUid,
       podNamespace: request.podNamespace,
@@ -206,7 +206,7 @@ class FakeNetwork implements PodNetwork {
     this.#sandboxes.delete(sandboxId)
   }
 
-  async list(): Promise<readonly Sandbox[]> {
+  async list(): Promise<readonly PodSandbox[]> {
     return [...this.#sandboxes.values()]
   }
 
@@ -276,7 +276,7 @@ const fakeStorage: StorageHost = {
 
 /** Checkpoints that live as long as the fake machine. */
 function createMemoryCheckpoints(): PodCheckpoints {
-  const pods = new Map<string, Pod>()
+  const pods = new Map<string, KubeletPod>()
   const evicted = new Set<string>()
   return {
     list: async () => [...pods.keys()],

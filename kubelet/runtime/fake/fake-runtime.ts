@@ -5,7 +5,7 @@
 import { deepEqual } from '../../../lib/api/meta/json.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { type Clock, formatMicroTime, sleep, type Timer } from '../../../lib/platform/clock.ts'
-import type { Pod } from '../../pods/pod.ts'
+import type { KubeletPod } from '../../pods/pod.ts'
 import type { OpenLog } from '../log-files.ts'
 import {
   type ContainerRecord,
@@ -54,7 +54,7 @@ export class FakeRuntime implements OciRuntime {
   readonly #options: FakeRuntimeOptions
   readonly #containers = new Map<string, FakeContainer>()
   readonly #listeners = new Set<(podUid: string | undefined) => void>()
-  readonly #pods = new Map<string, Pod>()
+  readonly #pods = new Map<string, KubeletPod>()
 
   constructor(options: FakeRuntimeOptions) {
     this.#options = options
@@ -65,7 +65,7 @@ export class FakeRuntime implements OciRuntime {
   }
 
   /** Changed annotations also apply to containers that are already running. */
-  observePod(given: Pod): void {
+  observePod(given: KubeletPod): void {
     const defaults = this.#options.defaultAnnotations?.(given)
     const pod = defaults
       ? {

@@ -3,11 +3,11 @@
  * pods would wait forever for variables that no process reads. Pods that Helm does not manage still wait.
  */
 import type { Container, Secret } from '../../../lib/api/types.ts'
-import type { Pod } from '../../pods/pod.ts'
+import type { KubeletPod } from '../../pods/pod.ts'
 
 /** Returns the container without the variables whose Secret is missing. */
 export function withoutHookSecrets(
-  pod: Pod,
+  pod: KubeletPod,
   container: Container,
   findSecret: (name: string) => Secret | undefined,
   warn: (message: string) => void,

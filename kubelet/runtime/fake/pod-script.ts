@@ -7,11 +7,11 @@ import { parseDuration } from '../../../lib/api/meta/time.ts'
 import { parseYaml } from '../../../lib/api/meta/yaml.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { allContainersOf } from '../../pods/pod-model.ts'
-import type { Pod } from '../../pods/pod.ts'
+import type { KubeletPod } from '../../pods/pod.ts'
 import { type ContainerOwner, type ContainerSpec, RuntimeError } from '../oci-runtime.ts'
 import { type FakeProgram, fakeProgram } from './fake-program.ts'
 
-export const prefix = 'simulation.skedia.dev/'
+export const scriptAnnotationPrefix = 'simulation.skedia.dev/'
 const settings = ['exit-code', 'exit-after', 'ready-after', 'probe-delay', 'log', 'exec'] as const
 const execNestingMax = 10
 type Setting = (typeof settings)[number]
@@ -35,12 +35,12 @@ export interface ScriptedExec {
 }
 
 /** Annotations that a pod counts as having, unless it has its own. */
-export type DefaultAnnotations = (pod: Pod) => Readonly<Record<string, string>>
+export type DefaultAnnotations = (pod: KubeletPod) => Readonly<Record<string, string>>
 
 export type ScriptedSpec = Pick<ContainerSpec, 'arguments' | 'owner'>
 
 /** @throws RuntimeError if an annotation is invalid */
-export function containerScript(pod: Pod | undefined, spec: ScriptedSpec): ContainerScript {
+export function containerScript(pod: KubeletPod | undefined, spec: ScriptedSpec): ContainerScript {
   if (pod === undefined) return { ...fakeProgram(spec.arguments), readyAfterMs: 0, execResults: [] }
   const program = fakeProgram(spec.arguments, { isTask: isTask(pod, spec.owner) })
   const given = settingsOf(pod, spec.owner)
@@ -86,7 +86,7 @@ function isExitCode(text: string): boolean {
 }
 
 /** Whether something waits for the container to finish. */
-function isTask({ metadata, spec }: Pod, { kind, containerName }: ContainerOwner): boolean {
+function isTask({ metadata, spec }: KubeletPod, { kind, containerName }: ContainerOwner): boolean {
   if (kind === 'init')
     return spec.initContainers?.find(({ name }) => name === containerName)?.restartPolicy !== 'Always'
   const isJob = metadata.ownerReferences?.some((owner) => owner.kind === 'Job') ?? false
@@ -94,11 +94,11 @@ function isTask({ metadata, spec }: Pod, { kind, containerName }: ContainerOwner
 }
 
 /** `SETTING.CONTAINER` takes precedence over `SETTING`, which applies to all of `spec.containers`. */
-function settingsOf(pod: Pod, { kind, containerName }: ContainerOwner): ReadonlyMap<Setting, string> {
+function settingsOf(pod: KubeletPod, { kind, containerName }: ContainerOwner): ReadonlyMap<Setting, string> {
   const given = new Map<Setting, string>()
   for (const [annotation, value] of Object.entries(pod.metadata.annotations ?? {})) {
-    if (!annotation.startsWith(prefix)) continue
-    const key = annotation.slice(prefix.length)
+    if (!annotation.startsWith(scriptAnnotationPrefix)) continue
+    const key = annotation.slice(scriptAnnotationPrefix.length)
     const [name, target] = key.split('.')
     const setting = settings.find((one) => one === name) ?? refuse(key, `expected ${settings.join(', ')}`)
     if (target !== undefined && !allContainersOf(pod).some((container) => container.name === target))
@@ -110,5 +110,5 @@ function settingsOf(pod: Pod, { kind, containerName }: ContainerOwner): Readonly
 }
 
 function refuse(key: string, problem: string): never {
-  throw new RuntimeError('E_RUNTIME_CREATE', `invalid annotation ${prefix}${key}: ${problem}`)
+  throw new RuntimeError('E_RUNTIME_CREATE', `invalid annotation ${scriptAnnotationPrefix}${key}: ${problem}`)
 }

@@ -24,7 +24,7 @@ import type { StoredRecord } from './container-directory.ts'
 type LoggedContainer = Pick<StoredRecord, 'id' | 'owner' | 'logPath'>
 type LoggedPod = Pick<ContainerOwner, 'podNamespace' | 'podName' | 'podUid'>
 
-export const logBytesMax = 10 * 1024 * 1024
+export const containerLogBytesMax = 10 * 1024 * 1024
 
 export interface ContainerLogsOptions {
   readonly files: Files
@@ -117,7 +117,7 @@ export class ContainerLogs {
    * For a writer that does not rotate its log. Keeps one old file. Returns true if the writer must reopen it.
    */
   rotate(path: string): boolean {
-    if ((this.#files.stat(path)?.sizeBytes ?? 0) < logBytesMax) return false
+    if ((this.#files.stat(path)?.sizeBytes ?? 0) < containerLogBytesMax) return false
     this.#files.rename(path, `${path}.1`)
     this.#files.write(path, '', { append: true })
     return true

@@ -11,7 +11,7 @@ import { systemDirectories } from '../../../lib/platform/processes.ts'
 import program from './exec-monitor.pl' with { type: 'text' }
 import { systemCallsOf } from './shim.ts'
 
-export interface MonitorOptions {
+export interface ExecMonitorOptions {
   readonly architecture: string
   readonly pidFile: string
   readonly hasTty: boolean
@@ -21,7 +21,7 @@ export interface MonitorOptions {
 
 /** The arguments of `perl`. `runtime` is the command line of `runc exec`, up to the container's id. */
 export function monitorArguments(
-  { architecture, pidFile, hasTty, lingerSeconds }: MonitorOptions,
+  { architecture, pidFile, hasTty, lingerSeconds }: ExecMonitorOptions,
   runtime: readonly string[],
   id: string,
 ): readonly string[] {

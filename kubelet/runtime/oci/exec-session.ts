@@ -6,9 +6,9 @@ import { readFileSync, rmSync } from 'node:fs'
 import { Writable } from 'node:stream'
 import { type Clock, withDeadline } from '../../../lib/platform/clock.ts'
 import { type ExecResult, execOutputMax, type ExecSession, RuntimeError } from '../oci-runtime.ts'
-import { monitorArguments, type MonitorOptions } from './exec-monitor.ts'
+import { monitorArguments, type ExecMonitorOptions } from './exec-monitor.ts'
 
-export interface ExecCommand extends Omit<MonitorOptions, 'lingerSeconds'> {
+export interface ExecCommand extends Omit<ExecMonitorOptions, 'lingerSeconds'> {
   readonly runtime: string
   readonly runtimeRoot: string
   readonly id: string

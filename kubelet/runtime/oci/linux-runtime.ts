@@ -30,7 +30,7 @@ import { openExecSession, runExec } from './exec-session.ts'
 import { writeFifo } from './fifo.ts'
 import { readNetworkStats } from './network-stats.ts'
 import { createPidNamespaces, type PidNamespaces } from './pid-namespace.ts'
-import { programOf, runc } from './runc.ts'
+import { runtimeProgramOf, runc } from './runc.ts'
 import { type RuntimeFile, writeProcessFile, writeRuntimeFile } from './runtime-files.ts'
 import shimProgram from './shim.pl' with { type: 'text' }
 import { systemCallsOf } from './shim.ts'
@@ -122,7 +122,7 @@ class LinuxRuntime implements OciRuntime {
       hasTty: spec.hasTty,
       shimRotatesLog: true,
       handler: spec.namespaces.runtimeHandler,
-      runtime: programOf(this.#options.runtimes, spec.namespaces.runtimeHandler),
+      runtime: runtimeProgramOf(this.#options.runtimes, spec.namespaces.runtimeHandler),
       stopSignal: spec.stopSignal,
       fallsBackToLogs: spec.fallsBackToLogs,
     } as const
@@ -232,7 +232,10 @@ class LinuxRuntime implements OciRuntime {
   }
 
   #prepareExec(id: string, process: Parameters<typeof writeProcessFile>[2]) {
-    const { program, root } = programOf(this.#options.runtimes, this.#containers.get(id).record.handler)
+    const { program, root } = runtimeProgramOf(
+      this.#options.runtimes,
+      this.#containers.get(id).record.handler,
+    )
     this.#execCount += 1
     const { files, processes, architecture } = this.#options
     const file = this.#fileOf(id, `exec-${processes.pid}-${this.#execCount}`)
@@ -348,7 +351,7 @@ class LinuxRuntime implements OciRuntime {
   }
 
   #startShim(record: StoredRecord): Promise<StoredProcess> {
-    const { program, root } = programOf(this.#options.runtimes, record.handler)
+    const { program, root } = runtimeProgramOf(this.#options.runtimes, record.handler)
     const bundle = this.#containers.directory(record.id)
     const stdin = `${bundle}/stdin`
     this.#logs.open(record)

@@ -18,7 +18,7 @@ interface RuncOptions extends Pick<Platform, 'processes'> {
 export const runtimeTimeoutMs = 120_000
 
 /** Falls back to the default runtime if the handler is no longer configured. */
-export function programOf(runtimes: RuntimePrograms, handler: string | undefined): RuntimeProgram {
+export function runtimeProgramOf(runtimes: RuntimePrograms, handler: string | undefined): RuntimeProgram {
   return runtimes[handler ?? ''] ?? runtimes['']
 }
 
@@ -32,7 +32,7 @@ export function runc(
     readonly signal?: AbortSignal | undefined
   } = {},
 ): Promise<ProcessResult> {
-  const { program, root } = programOf(runtimes, handler)
+  const { program, root } = runtimeProgramOf(runtimes, handler)
   return processes.run({
     command: program,
     args: ['--root', root, ...args],

@@ -9,7 +9,7 @@
  * The exit file is written once, atomically, after the last log line. If there is none, the container is
  * running or its shim was killed.
  */
-import { logBytesMax } from './container-logs.ts'
+import { containerLogBytesMax } from './container-logs.ts'
 
 /** System calls that Perl has no built-in for, by architecture. */
 const systemCalls: Readonly<Record<string, readonly number[]>> = {
@@ -49,7 +49,7 @@ export interface ShimOptions {
 /** The command line that starts a shim; it prints `ok <pid> <shim pid>` once the container is created. */
 export function shimArguments(options: ShimOptions): readonly string[] {
   const { program, runtime, runtimeRoot, bundle, id, log, exitFile, stdin, hasTty } = options
-  const numbers = [logBytesMax, ...options.systemCalls].map(String)
+  const numbers = [containerLogBytesMax, ...options.systemCalls].map(String)
   return [
     program,
     runtime,

@@ -13,7 +13,7 @@ import type { Platform } from '../../../lib/platform/platform.ts'
 import { signalText } from '../../containers/container-kill.ts'
 import { allContainersOf, initContainersOf } from '../../pods/pod-model.ts'
 import { graceSecondsOf } from '../../pods/pod-plan.ts'
-import type { Pod } from '../../pods/pod.ts'
+import type { KubeletPod } from '../../pods/pod.ts'
 import { readState } from '../../state/state-files.ts'
 import { readContainer, type StoredContainer } from './container-directory.ts'
 import { writeProcessFile } from './runtime-files.ts'
@@ -45,7 +45,7 @@ async function stopPodsOf(platform: ShutdownPlatform, rootDir: string, isCritica
     .map((id) => readContainer(files, `${directory}/${id}`))
     .filter(isDefined)
   const stopPod = async (uid: string): Promise<void> => {
-    const pod = readState<Pod>(files, `${rootDir}/checkpoints/${uid}.json`)
+    const pod = readState<KubeletPod>(files, `${rootDir}/checkpoints/${uid}.json`)
     if (pod === undefined || (pod.spec.priority ?? 0) >= criticalPriority !== isCritical) return
     const deadlineMs = clock.monotonicMs() + Math.min(graceSecondsOf(pod), graceSecondsMax) * 1000
     const own = all.filter(({ record }) => record.owner.podUid === uid)
@@ -70,7 +70,7 @@ async function stopContainer(
     pod,
     directory,
     deadlineMs,
-  }: { readonly pod: Pod; readonly directory: string; readonly deadlineMs: number },
+  }: { readonly pod: KubeletPod; readonly directory: string; readonly deadlineMs: number },
 ): Promise<void> {
   const { record, process } = container
   if (process === undefined) return

@@ -9,7 +9,7 @@ import {
   checkText,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireText,
 } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
@@ -18,7 +18,7 @@ import type { ApiregistrationV1ServiceReference, WebhookClientConfig } from '../
 
 const knownReviewVersions = ['v1', 'v1beta1']
 
-export function validateWebhookClient(at: string, { url, service }: WebhookClientConfig = {}): Problems {
+export function validateWebhookClient(at: string, { url, service }: WebhookClientConfig = {}): FieldErrors {
   if ((url === undefined) === (service === undefined))
     return [required(at, 'exactly one of url or service is required')]
   return service
@@ -29,7 +29,7 @@ export function validateWebhookClient(at: string, { url, service }: WebhookClien
 export function validateServiceReference(
   at: string,
   service: ApiregistrationV1ServiceReference & { readonly path?: string | undefined },
-): Problems {
+): FieldErrors {
   return collect(
     requireText(`${at}.name`, service.name),
     requireText(`${at}.namespace`, service.namespace),
@@ -38,7 +38,7 @@ export function validateServiceReference(
   )
 }
 
-export function validateReviewVersions(field: string, versions: readonly string[] = []): Problems {
+export function validateReviewVersions(field: string, versions: readonly string[] = []): FieldErrors {
   if (versions.length === 0) return [required(field, 'must specify one of v1, v1beta1')]
   return collect(
     checkUnique(field, versions),

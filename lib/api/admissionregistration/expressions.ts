@@ -7,7 +7,7 @@
 import { CompileError } from '../cel/errors.ts'
 import { authorizerVariable } from '../cel/library/authorizer.ts'
 import { compile } from '../cel/program.ts'
-import type { Program } from '../cel/program.ts'
+import type { CelProgram } from '../cel/program.ts'
 import { bool, dyn, int, listOf, mapOf, objectOf, string, timestamp } from '../cel/types.ts'
 import type { CelType } from '../cel/types.ts'
 import type { Features } from '../features.ts'
@@ -16,7 +16,7 @@ import {
   checkEach,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireText,
 } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
@@ -84,10 +84,10 @@ export const requestVariableTypes: ReadonlyMap<string, CelType> = new Map([
 ])
 
 /** @throws CompileError */
-export function compileCondition(
+export function compileMatchCondition(
   expression: string,
   variables: ReadonlyMap<string, CelType> = requestVariableTypes,
-): Program {
+): CelProgram {
   return compile(expression, { variables, resultTypes: [bool] })
 }
 
@@ -96,8 +96,8 @@ export function expressionProblems(
   expression: string,
   field: string,
   features: Features,
-  check: () => Program | undefined,
-): Problems {
+  check: () => CelProgram | undefined,
+): FieldErrors {
   if (expression.trim() === '') return [required(field)]
   try {
     const problem = check()?.portabilityProblem(features)
@@ -118,14 +118,14 @@ export function validateMatchConditions(
   field: string,
   features: Features,
   variables?: ReadonlyMap<string, CelType>,
-): Problems {
+): FieldErrors {
   return collect(
     checkCount(field, conditions, conditionsMax),
     checkEach(field, conditions, (at, { name, expression = '' }: Partial<MatchCondition>) =>
       collect(
         requireText(`${at}.name`, name, qualifiedNameProblems),
         expressionProblems(expression, `${at}.expression`, features, () =>
-          compileCondition(expression, variables),
+          compileMatchCondition(expression, variables),
         ),
       ),
     ),

@@ -9,7 +9,7 @@ import {
   checkText,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireText,
 } from '../meta/field-checks.ts'
 import { invalidValue, notSupported, required } from '../meta/field-error.ts'
@@ -22,7 +22,7 @@ export const matchPolicies = ['Equivalent', 'Exact']
 export const reinvocationPolicies = ['IfNeeded', 'Never']
 const operations = ['*', 'CONNECT', 'CREATE', 'DELETE', 'UPDATE']
 
-export function validateRule(at: string, rule: NamedRuleWithOperations): Problems {
+export function validateRule(at: string, rule: NamedRuleWithOperations): FieldErrors {
   return collect(
     listProblems(`${at}.operations`, rule.operations, 'operations'),
     checkEach(`${at}.operations`, rule.operations, (field, operation) =>
@@ -40,7 +40,7 @@ export function validateRule(at: string, rule: NamedRuleWithOperations): Problem
   )
 }
 
-export function validateMatchResources(at: string, match: MatchResources | undefined): Problems {
+export function validateMatchResources(at: string, match: MatchResources | undefined): FieldErrors {
   return collect(
     checkEnum(`${at}.matchPolicy`, match?.matchPolicy, matchPolicies),
     validateLabelSelector(match?.namespaceSelector, `${at}.namespaceSelector`),
@@ -51,7 +51,7 @@ export function validateMatchResources(at: string, match: MatchResources | undef
 }
 
 /** A DELETE request has no object to mutate. */
-export function forbidDeletions(at: string, match: MatchResources | undefined): Problems {
+export function forbidDeletions(at: string, match: MatchResources | undefined): FieldErrors {
   const supported = operations.filter((operation) => operation !== 'DELETE')
   return checkEach(`${at}.resourceRules`, match?.resourceRules, (itemPath, rule) =>
     checkEach(`${itemPath}.operations`, rule.operations, (field, operation) =>
@@ -60,7 +60,7 @@ export function forbidDeletions(at: string, match: MatchResources | undefined): 
   )
 }
 
-function listProblems(field: string, list: readonly string[] | undefined, what: string): Problems {
+function listProblems(field: string, list: readonly string[] | undefined, what: string): FieldErrors {
   if (!list?.length) return [required(field)]
   return collect(
     list.length > 1 &&
@@ -70,7 +70,7 @@ function listProblems(field: string, list: readonly string[] | undefined, what: 
 }
 
 /** A wildcard must not be listed together with a resource that it covers. */
-function resourceProblems(field: string, resources: readonly string[]): Problems {
+function resourceProblems(field: string, resources: readonly string[]): FieldErrors {
   const earlier = new Set<string>()
   const lastResource = resources.findLast((name) => !name.includes('/'))
   return collect(

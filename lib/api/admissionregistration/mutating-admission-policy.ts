@@ -1,7 +1,7 @@
 /** MutatingAdmissionPolicy (admissionregistration.k8s.io/v1): mutates objects with CEL expressions. */
 import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import { checkEach, collect, type Problems, requireEnum } from '../meta/field-checks.ts'
+import { checkEach, collect, type FieldErrors, requireEnum } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { MutatingAdmissionPolicy, Mutation } from '../types.ts'
@@ -16,7 +16,7 @@ function validateMutation(
   mutation: Mutation,
   types: VariableTypes,
   features: Features,
-): Problems {
+): FieldErrors {
   const { patchType } = mutation
   const unknown = requireEnum(`${at}.patchType`, patchType, ['ApplyConfiguration', 'JSONPatch'])
   if (unknown.length > 0) return unknown
@@ -37,7 +37,7 @@ function validateMutation(
   )
 }
 
-function validate({ spec = {} }: MutatingAdmissionPolicy, features: Features): Problems {
+function validate({ spec = {} }: MutatingAdmissionPolicy, features: Features): FieldErrors {
   return collect(
     validatePolicy(spec, features, (types) =>
       checkEach('spec.mutations', spec.mutations, (at, mutation) =>

@@ -5,14 +5,14 @@
  *
  * Source: KEP-3962; k8s.io/apiserver pkg/cel/mutation.
  */
-import { compile, type Program } from '../cel/program.ts'
+import { compile, type CelProgram } from '../cel/program.ts'
 import { dyn, listOf, objectOf, type ObjectType, string } from '../cel/types.ts'
 import type { MutatingAdmissionPolicySpec, Mutation } from '../types.ts'
 import { compilePreamble, type PolicyPreamble, type VariableTypes } from './policy-program.ts'
 
 export interface MutationProgram {
   readonly isJsonPatch: boolean
-  readonly program: Program
+  readonly program: CelProgram
 }
 
 export interface MutatingProgram extends PolicyPreamble {

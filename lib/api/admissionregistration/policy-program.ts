@@ -6,10 +6,10 @@
  * Source: k8s.io/apiserver pkg/admission/plugin/cel/composition.go,
  * pkg/admission/plugin/policy/validating/plugin.go (compilePolicy).
  */
-import { compile, type Program } from '../cel/program.ts'
+import { compile, type CelProgram } from '../cel/program.ts'
 import { bool, type CelType, dyn, listOf, mapOf, nullType, type ObjectField, string } from '../cel/types.ts'
 import type { ValidatingAdmissionPolicySpec, Validation, Variable } from '../types.ts'
-import { compileCondition, namespaceType, requestVariableTypes } from './expressions.ts'
+import { compileMatchCondition, namespaceType, requestVariableTypes } from './expressions.ts'
 
 export type PolicySpec = Pick<
   ValidatingAdmissionPolicySpec,
@@ -20,13 +20,13 @@ export type VariableTypes = ReadonlyMap<string, CelType>
 
 export interface NamedProgram {
   readonly name: string
-  readonly program: Program
+  readonly program: CelProgram
 }
 
 export interface ValidationProgram {
   readonly validation: Validation
-  readonly program: Program
-  readonly message: Program | undefined
+  readonly program: CelProgram
+  readonly message: CelProgram | undefined
 }
 
 /** The expressions that both validating and mutating policies evaluate first. */
@@ -62,7 +62,7 @@ export interface VariableScope {
   /** Includes `variables`, with one field for each variable that has been added so far. */
   readonly types: VariableTypes
   /** @throws CompileError, after which the variable has the type `dyn` */
-  add(variable: Variable): Program
+  add(variable: Variable): CelProgram
 }
 
 export function variableScope(base: VariableTypes): VariableScope {
@@ -71,7 +71,7 @@ export function variableScope(base: VariableTypes): VariableScope {
   return {
     types,
     add: ({ name, expression }) => {
-      let program: Program | undefined
+      let program: CelProgram | undefined
       try {
         program = compile(expression, { variables: types })
         return program
@@ -93,13 +93,13 @@ function declaredType(type: CelType): CelType {
 }
 
 /** Compiles a messageExpression, which has no access to `authorizer`. @throws CompileError */
-export function compileMessage(expression: string, types: VariableTypes): Program {
+export function compileMessage(expression: string, types: VariableTypes): CelProgram {
   const variables = new Map([...types].filter(([name]) => name !== 'authorizer'))
   return compile(expression, { variables, resultTypes: [string] })
 }
 
 /** Compiles an audit annotation, which returns a string, or null to omit it. @throws CompileError */
-export function compileAnnotation(expression: string, types: VariableTypes): Program {
+export function compileAnnotation(expression: string, types: VariableTypes): CelProgram {
   return compile(expression, { variables: types, resultTypes: [string, nullType] })
 }
 
@@ -113,7 +113,7 @@ export function compilePreamble(spec: PolicySpec): PolicyPreamble & { readonly t
   }))
   const conditions = (spec.matchConditions ?? []).map(({ name, expression }) => ({
     name,
-    program: compileCondition(expression, base),
+    program: compileMatchCondition(expression, base),
   }))
   return { conditions, variables, types }
 }

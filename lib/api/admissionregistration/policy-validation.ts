@@ -4,13 +4,13 @@
  * Source: kubernetes pkg/apis/admissionregistration/validation/validation.go.
  */
 import type { Features } from '../features.ts'
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
 import {
   checkEnum,
   checkText,
   collect,
-  type Problems,
+  type FieldErrors,
   requireEnum,
   requireText,
 } from '../meta/field-checks.ts'
@@ -61,8 +61,8 @@ export function setPolicyBindingDefaults<B extends PolicyBinding>(binding: B): B
 export function validatePolicy(
   spec: PolicySpec,
   features: Features,
-  checkOwn: (types: VariableTypes) => Problems,
-): Problems {
+  checkOwn: (types: VariableTypes) => FieldErrors,
+): FieldErrors {
   const { matchConstraints: match, paramKind } = spec
   const base = policyVariableTypes(spec)
   const scope = variableScope(base)
@@ -79,7 +79,7 @@ export function validatePolicy(
   )
 }
 
-export function validatePolicyBinding({ policyName, paramRef, matchResources }: BindingSpec): Problems {
+export function validatePolicyBinding({ policyName, paramRef, matchResources }: BindingSpec): FieldErrors {
   return collect(
     requireText('spec.policyName', policyName, dns1123SubdomainProblems),
     paramRef && paramRefProblems('spec.paramRef', paramRef),
@@ -87,13 +87,13 @@ export function validatePolicyBinding({ policyName, paramRef, matchResources }: 
   )
 }
 
-export const paramKindColumn: Column<AdmissionPolicy> = column(
+export const paramKindColumn: TableColumn<AdmissionPolicy> = column(
   'ParamKind',
   'Kind of the parameter resource.',
   ({ spec }) => (spec?.paramKind ? `${spec.paramKind.apiVersion ?? ''}/${spec.paramKind.kind ?? ''}` : unset),
 )
 
-export const policyBindingColumns: readonly Column<PolicyBinding>[] = [
+export const policyBindingColumns: readonly TableColumn<PolicyBinding>[] = [
   nameColumn(),
   column('PolicyName', 'Name of the bound policy.', ({ spec }) => spec?.policyName ?? ''),
   column('ParamRef', 'Reference to the policy parameters.', ({ spec }) =>
@@ -111,7 +111,7 @@ function variableProblems(
   variables: readonly Variable[],
   scope: VariableScope,
   features: Features,
-): Problems {
+): FieldErrors {
   return variables.flatMap(({ name, expression }, index) =>
     collect(
       requireText(`spec.variables[${index}].name`, name, (text) =>
@@ -124,7 +124,7 @@ function variableProblems(
   )
 }
 
-function paramRefProblems(at: string, { name, selector, parameterNotFoundAction }: ParamRef): Problems {
+function paramRefProblems(at: string, { name, selector, parameterNotFoundAction }: ParamRef): FieldErrors {
   return collect(
     checkText(`${at}.name`, name, pathSegmentProblems),
     name !== undefined &&

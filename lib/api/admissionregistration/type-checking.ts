@@ -25,7 +25,7 @@ export interface ResourceType extends NamedResource {
   readonly type: CelType
 }
 
-export interface ExpressionWarning {
+export interface TypeCheckWarning {
   readonly fieldRef: string
   readonly warning: string
 }
@@ -72,9 +72,9 @@ function checkerOf(
 export function typeWarnings(
   { spec = {} }: ValidatingAdmissionPolicy,
   objects: readonly ResourceType[],
-): readonly ExpressionWarning[] {
+): readonly TypeCheckWarning[] {
   const checkers = objects.slice(0, typesMax).map((object) => checkerOf(spec, object))
-  const warn = (fieldRef: string, expression: string | undefined): readonly ExpressionWarning[] => {
+  const warn = (fieldRef: string, expression: string | undefined): readonly TypeCheckWarning[] => {
     if ((expression ?? '') === '') return []
     const problems = checkers.map((check) => check(expression ?? ''))
     const warning = problems.filter((problem) => problem !== '').join('\n')

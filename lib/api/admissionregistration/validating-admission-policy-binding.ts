@@ -1,5 +1,5 @@
 /** ValidatingAdmissionPolicyBinding (admissionregistration.k8s.io/v1): sets a policy's scope and actions. */
-import { checkEach, checkEnum, checkUnique, collect, type Problems } from '../meta/field-checks.ts'
+import { checkEach, checkEnum, checkUnique, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { ValidatingAdmissionPolicyBinding } from '../types.ts'
@@ -7,7 +7,7 @@ import { policyBindingColumns, setPolicyBindingDefaults, validatePolicyBinding }
 
 const actions = ['Audit', 'Deny', 'Warn']
 
-function validate({ spec = {} }: ValidatingAdmissionPolicyBinding): Problems {
+function validate({ spec = {} }: ValidatingAdmissionPolicyBinding): FieldErrors {
   const field = 'spec.validationActions'
   const chosen = spec.validationActions ?? []
   const text =

@@ -1,20 +1,20 @@
 /** ValidatingAdmissionPolicy (admissionregistration.k8s.io/v1): validates requests with CEL expressions. */
 import type { Features } from '../features.ts'
-import { allMetadata, type Column } from '../kind.ts'
+import { allMetadata, type TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import {
   checkEach,
   checkEnum,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireText,
 } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
 import type { ValidatingAdmissionPolicy, Validation } from '../types.ts'
-import { compileCondition, expressionProblems } from './expressions.ts'
+import { compileMatchCondition, expressionProblems } from './expressions.ts'
 import { compileAnnotation, compileMessage, type VariableTypes } from './policy-program.ts'
 import { paramKindColumn, setPolicyDefaults, validatePolicy } from './policy-validation.ts'
 
@@ -25,12 +25,14 @@ function validateValidation(
   validation: Partial<Validation>,
   types: VariableTypes,
   features: Features,
-): Problems {
+): FieldErrors {
   const { expression = '', message = '', messageExpression = '', reason } = validation
   // The API's documentation lists this reason, and Skedia 0.3.0 accepted it.
   const isTolerated = reason === 'Unauthorized' && features.isLenient && features.minor < 34
   return collect(
-    expressionProblems(expression, `${at}.expression`, features, () => compileCondition(expression, types)),
+    expressionProblems(expression, `${at}.expression`, features, () =>
+      compileMatchCondition(expression, types),
+    ),
     message !== '' &&
       message.trim() === '' &&
       invalidValue(`${at}.message`, message, 'must be non-empty if specified'),
@@ -43,7 +45,7 @@ function validateValidation(
   )
 }
 
-function validate({ spec = {} }: ValidatingAdmissionPolicy, features: Features): Problems {
+function validate({ spec = {} }: ValidatingAdmissionPolicy, features: Features): FieldErrors {
   return collect(
     !spec.validations?.length &&
       !spec.auditAnnotations?.length &&
@@ -67,7 +69,7 @@ function validate({ spec = {} }: ValidatingAdmissionPolicy, features: Features):
   )
 }
 
-const columns: readonly Column<ValidatingAdmissionPolicy>[] = [
+const columns: readonly TableColumn<ValidatingAdmissionPolicy>[] = [
   nameColumn(),
   column('Validations', 'Number of expressions.', ({ spec }) => (spec?.validations ?? []).length, {
     type: 'integer',

@@ -4,15 +4,15 @@
  * Source: kubernetes pkg/apis/admissionregistration/{v1/defaults,validation/validation}.go.
  */
 import type { Features } from '../features.ts'
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import {
   checkEach,
   checkEnum,
-  checkRange,
+  checkBounds,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireEnum,
   requireText,
 } from '../meta/field-checks.ts'
@@ -67,7 +67,7 @@ export function setWebhookDefaults<W extends ValidatingWebhook>(webhook: W): W {
   })
 }
 
-function validateWebhook(at: string, webhook: MutatingWebhook, features: Features): Problems {
+function validateWebhook(at: string, webhook: MutatingWebhook, features: Features): FieldErrors {
   return collect(
     requireText(`${at}.name`, webhook.name, (name) =>
       name.split('.').length < 3
@@ -75,7 +75,7 @@ function validateWebhook(at: string, webhook: MutatingWebhook, features: Feature
         : dns1123SubdomainProblems(name.replace(/\.$/, '')),
     ),
     validateReviewVersions(`${at}.admissionReviewVersions`, webhook.admissionReviewVersions),
-    checkRange(`${at}.timeoutSeconds`, webhook.timeoutSeconds, 1, timeoutSecondsMax),
+    checkBounds(`${at}.timeoutSeconds`, webhook.timeoutSeconds, 1, timeoutSecondsMax),
     checkEach(`${at}.rules`, webhook.rules, validateRule),
     checkEnum(`${at}.failurePolicy`, webhook.failurePolicy, failurePolicies),
     checkEnum(`${at}.matchPolicy`, webhook.matchPolicy, matchPolicies),
@@ -91,7 +91,7 @@ function validateWebhook(at: string, webhook: MutatingWebhook, features: Feature
 export function validateWebhooks(
   webhooks: readonly MutatingWebhook[] | undefined,
   features: Features,
-): Problems {
+): FieldErrors {
   return collect(
     checkEach('webhooks', webhooks, (at, webhook) => validateWebhook(at, webhook, features)),
     checkUnique('webhooks', webhooks, 'name'),
@@ -103,7 +103,7 @@ interface Configuration {
   readonly webhooks?: readonly unknown[] | undefined
 }
 
-export function webhookColumns<C extends Configuration>(): readonly Column<C>[] {
+export function webhookColumns<C extends Configuration>(): readonly TableColumn<C>[] {
   return [
     nameColumn(),
     column('Webhooks', 'Number of webhooks.', ({ webhooks }) => (webhooks ?? []).length, { type: 'integer' }),

@@ -5,10 +5,10 @@ import { decodeValue } from '../meta/codec.ts'
 import { trusted } from '../meta/json.ts'
 import type { CustomResourceDefinition } from '../types.ts'
 import { customKind } from './custom-kind.ts'
-import type { Schema } from './json-schema.ts'
+import type { CrdSchema } from './json-schema.ts'
 
 /** Builds a kind whose `spec` has this schema. */
-function kindOf(spec: Schema, version: Readonly<Record<string, unknown>> = {}) {
+function kindOf(spec: CrdSchema, version: Readonly<Record<string, unknown>> = {}) {
   const schema = { openAPIV3Schema: { type: 'object', properties: { spec, status: { type: 'object' } } } }
   const definition = trusted<CustomResourceDefinition>({
     metadata: { name: 'things.example.test' },
@@ -28,18 +28,18 @@ function thing(spec: unknown): KubeObject {
   return { apiVersion: 'example.test/v1', kind: 'Thing', metadata: { name: 'a' }, spec }
 }
 
-function pruned(schema: Schema, spec: unknown): unknown {
+function pruned(schema: CrdSchema, spec: unknown): unknown {
   return decodeValue(thing(spec), kindOf(schema)).object['spec']
 }
 
-function problemsOf(schema: Schema, spec: unknown): readonly string[] {
+function problemsOf(schema: CrdSchema, spec: unknown): readonly string[] {
   return kindOf(schema)
     .validate(thing(spec), defaultFeatures)
     .map(({ field, message }) => `${field}: ${message}`)
 }
 
 void t.test('unknown fields are pruned unless the schema preserves them', (t) => {
-  const schema: Schema = {
+  const schema: CrdSchema = {
     type: 'object',
     properties: {
       known: { type: 'string' },
@@ -79,7 +79,7 @@ void t.test('unknown fields are pruned unless the schema preserves them', (t) =>
 })
 
 void t.test('defaults apply to missing fields, to non-nullable nulls and inside other defaults', (t) => {
-  const schema: Schema = {
+  const schema: CrdSchema = {
     type: 'object',
     properties: {
       mode: { type: 'string', default: 'fast' },
@@ -101,7 +101,7 @@ void t.test('defaults apply to missing fields, to non-nullable nulls and inside 
 })
 
 void t.test('every schema keyword is validated, with the same message as in Kubernetes', (t) => {
-  const check = (property: Schema, value: unknown) =>
+  const check = (property: CrdSchema, value: unknown) =>
     problemsOf({ type: 'object', properties: { f: property } }, { f: value })
   t.same(check({ type: 'integer' }, 'x'), [
     'spec.f: Invalid value: "string": spec.f in body must be of type integer: "string"',
@@ -144,7 +144,7 @@ void t.test('every schema keyword is validated, with the same message as in Kube
 })
 
 void t.test('errors are reported for the closest matching alternative', (t) => {
-  const schema: Schema = {
+  const schema: CrdSchema = {
     type: 'object',
     properties: { a: { type: 'string' }, b: { type: 'string' } },
     oneOf: [{ required: ['a'] }, { required: ['b'] }],
@@ -192,13 +192,13 @@ void t.test('known formats are validated and unknown formats are ignored', (t) =
 })
 
 void t.test('duplicate set items, duplicate map keys and incomplete embedded resources are rejected', (t) => {
-  const keyed: Schema = {
+  const keyed: CrdSchema = {
     type: 'array',
     'x-kubernetes-list-type': 'map',
     'x-kubernetes-list-map-keys': ['name'],
     items: { type: 'object', properties: { name: { type: 'string' } } },
   }
-  const schema: Schema = {
+  const schema: CrdSchema = {
     type: 'object',
     properties: {
       keyed,
@@ -225,7 +225,7 @@ void t.test(
       { rule: 'self.min <= self.max', messageExpression: '"min is " + string(self.min)', fieldPath: '.min' },
       { rule: 'self.min >= oldSelf.min', message: 'min only grows', reason: 'FieldValueForbidden' },
     ]
-    const schema: Schema = {
+    const schema: CrdSchema = {
       type: 'object',
       required: ['min', 'max'],
       properties: { min: { type: 'integer' }, max: { type: 'integer' } },

@@ -14,8 +14,8 @@ import type {
   CustomResourceDefinitionVersion,
   CustomResourceSubresourceScale,
 } from '../types.ts'
-import { resourceProblems, updateProblems } from './custom-validation.ts'
-import { asSchema, type Schema } from './json-schema.ts'
+import { customResourceProblems, updateProblems } from './custom-validation.ts'
+import { asSchema, type CrdSchema } from './json-schema.ts'
 import { numberFormatProblems } from './number-formats.ts'
 import { printerColumns } from './printer-columns.ts'
 import { normalizeResource } from './prune-and-default.ts'
@@ -34,13 +34,13 @@ export interface CustomKindOptions {
   readonly isTerminating: boolean
 }
 
-const everything: Schema = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true }
+const everything: CrdSchema = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true }
 
 /** Returns a version's schema. A version without one preserves all fields. */
 export function schemaOfVersion(
   definition: CustomResourceDefinition,
   version: CustomResourceDefinitionVersion,
-): Schema {
+): CrdSchema {
   const schema = version.schema?.openAPIV3Schema
   if (definition.spec.preserveUnknownFields === true)
     return { ...asSchema(schema ?? {}), 'x-kubernetes-preserve-unknown-fields': true }
@@ -97,7 +97,7 @@ export function customKind(
       setDefaults: (object) => normalizeResource(object, schema, { keepsNulls: true }),
       prepareForCreate: hasStatus ? withoutStatus : (object) => object,
       validate: (object, features, onCost) => [
-        ...resourceProblems(object, { ...problems, features, onCost }),
+        ...customResourceProblems(object, { ...problems, features, onCost }),
         ...numberFormatProblems(features, schema, object),
       ],
       judgesChanges: true,
@@ -195,7 +195,8 @@ function storedFormOf(
   )
   const filled = (object: KubeObject) =>
     normalizeResource(object, schemas.get(object.apiVersion) ?? everything)
-  const pruned = (object: KubeObject, to: Schema) => normalizeResource(object, to, { withoutDefaults: true })
+  const pruned = (object: KubeObject, to: CrdSchema) =>
+    normalizeResource(object, to, { withoutDefaults: true })
   const read = (object: KubeObject) => {
     const defaulted = filled(object)
     return object.apiVersion === own ? defaulted : pruned({ ...defaulted, apiVersion: own }, schema)
@@ -215,7 +216,7 @@ function storedFormOf(
       write: (object) =>
         object.apiVersion === apiVersion ? object : pruned({ ...object, apiVersion }, storedSchema),
     }
-  const convertTo = async (objects: readonly KubeObject[], to: string, by: Schema) =>
+  const convertTo = async (objects: readonly KubeObject[], to: string, by: CrdSchema) =>
     (await convert(objects, to)).map((object) => pruned(object, by))
   return {
     apiVersion,

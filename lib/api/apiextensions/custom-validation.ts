@@ -15,13 +15,13 @@ import { isInteger } from '../meta/int64.ts'
 import { valueAt } from '../meta/json.ts'
 import type { CustomResourceSubresourceScale } from '../types.ts'
 import { embeddedProblems } from './embedded-resources.ts'
-import { ownProperty, type Schema } from './json-schema.ts'
+import { ownProperty, type CrdSchema } from './json-schema.ts'
 import { listProblems } from './list-validation.ts'
-import { reachesRules, ruleProblems } from './rules.ts'
+import { reachesRules, celRuleProblems } from './rules.ts'
 import { valueProblems } from './value-validation.ts'
 
 export interface CustomRules {
-  readonly schema: Schema
+  readonly schema: CrdSchema
   readonly features: Features
   readonly scale: CustomResourceSubresourceScale | undefined
   /** Validate only this part against the schema, because nothing else changed. */
@@ -29,7 +29,7 @@ export interface CustomRules {
   readonly onCost?: CostListener | undefined
 }
 
-export function resourceProblems(object: KubeObject, rules: CustomRules): readonly FieldError[] {
+export function customResourceProblems(object: KubeObject, rules: CustomRules): readonly FieldError[] {
   const { schema, scale } = rules
   const problems = [
     ...valueProblems(object, schema, ''),
@@ -37,7 +37,7 @@ export function resourceProblems(object: KubeObject, rules: CustomRules): readon
     ...embeddedProblems(object, schema, ''),
     ...listProblems(object, schema, ''),
   ]
-  return withRules(problems, rules, () => ruleProblems(object, schema, undefined, rules.onCost))
+  return withRules(problems, rules, () => celRuleProblems(object, schema, undefined, rules.onCost))
 }
 
 /** Validates an update with ratcheting: errors in unchanged values are ignored. */
@@ -60,13 +60,13 @@ export function updateProblems(
     ...(part === undefined ? embeddedProblems(next, schema, '') : []),
     ...(lists.length > 0 && listProblems(previous, schema, '').length > 0 ? [] : lists),
   ]
-  return withRules(problems, rules, () => ruleProblems(next, schema, previous, rules.onCost))
+  return withRules(problems, rules, () => celRuleProblems(next, schema, previous, rules.onCost))
 }
 
 function partProblems(
   next: KubeObject,
   previous: KubeObject,
-  schema: Schema,
+  schema: CrdSchema,
   part: 'status',
 ): readonly FieldError[] {
   const own = ownProperty(schema, part)

@@ -14,7 +14,7 @@ import {
   checkEach,
   checkText,
   collect,
-  type Problems,
+  type FieldErrors,
   requireEnum,
   requireText,
 } from '../meta/field-checks.ts'
@@ -58,7 +58,7 @@ export function partPath(
 }
 
 /** Validates everything except the schemas. See `schemaProblems` for those. */
-export function definitionProblems(definition: CustomResourceDefinition): Problems {
+export function definitionProblems(definition: CustomResourceDefinition): FieldErrors {
   const { metadata, spec, status } = definition
   if (spec === undefined) return [required('spec')]
   const names = spec.names
@@ -88,7 +88,7 @@ function groupProblems(group: string): readonly string[] {
   return group.includes('.') ? [] : ['should be a domain with at least one dot']
 }
 
-function conversionProblems({ strategy, webhook }: CustomResourceConversion, at: string): Problems {
+function conversionProblems({ strategy, webhook }: CustomResourceConversion, at: string): FieldErrors {
   if (strategy === 'None' && webhook)
     return [forbiddenField(`${at}.webhook`, 'should not be set when strategy is not set to Webhook')]
   if (strategy !== 'Webhook') return requireEnum(`${at}.strategy`, strategy, ['None', 'Webhook'])
@@ -101,7 +101,7 @@ function conversionProblems({ strategy, webhook }: CustomResourceConversion, at:
 }
 
 /** Validates a DNS label. Kind names may use mixed case. */
-function labelProblem(path: string, text: string, isKind: boolean): Problems {
+function labelProblem(path: string, text: string, isKind: boolean): FieldErrors {
   const problems = text === '' ? [] : dns1035LabelProblems(isKind ? text.toLowerCase() : text)
   if (problems.length === 0) return []
   const detail = problems.join(',')
@@ -110,7 +110,7 @@ function labelProblem(path: string, text: string, isKind: boolean): Problems {
   ]
 }
 
-function nameProblems(names: Partial<CustomResourceDefinitionNames> | undefined, path: string): Problems {
+function nameProblems(names: Partial<CustomResourceDefinitionNames> | undefined, path: string): FieldErrors {
   const { plural = '', singular = '', kind = '', listKind = '', shortNames, categories } = names ?? {}
   const checkLabel = (at: string, name: string) => checkText(at, name, dns1035LabelProblems)
   return collect(
@@ -126,7 +126,7 @@ function nameProblems(names: Partial<CustomResourceDefinitionNames> | undefined,
   )
 }
 
-function versionProblems(spec: CustomResourceDefinitionSpec): Problems {
+function versionProblems(spec: CustomResourceDefinitionSpec): FieldErrors {
   const versions = spec.versions ?? []
   const names = versions.map(({ name }) => name)
   return collect(
@@ -142,7 +142,7 @@ function oneVersionProblems(
   spec: CustomResourceDefinitionSpec,
   version: Partial<CustomResourceDefinitionVersion>,
   index: number,
-): Problems {
+): FieldErrors {
   const path = `spec.versions[${index}]`
   const { name = '', schema, subresources, additionalPrinterColumns } = version
   return collect(
@@ -172,7 +172,7 @@ function pathProblems(text: string, roots: readonly string[] = []): readonly str
   return [`should be a json path under ${roots.length > 1 ? 'either ' : ''}${roots.join(' or ')}`]
 }
 
-function scaleProblems(scale: CustomResourceSubresourceScale, at: string): Problems {
+function scaleProblems(scale: CustomResourceSubresourceScale, at: string): FieldErrors {
   const under =
     (...roots: string[]) =>
     (text: string) =>
@@ -184,7 +184,7 @@ function scaleProblems(scale: CustomResourceSubresourceScale, at: string): Probl
   )
 }
 
-function columnProblems(at: string, column: Partial<CustomResourceColumnDefinition>): Problems {
+function columnProblems(at: string, column: Partial<CustomResourceColumnDefinition>): FieldErrors {
   const { name, type = '', format = '', jsonPath } = column
   const oneOfTypes = `must be one of ${columnTypes.join(',')}`
   return collect(
@@ -201,7 +201,7 @@ function columnProblems(at: string, column: Partial<CustomResourceColumnDefiniti
 function selectableFieldProblems(
   { selectableFields = [], schema }: Partial<CustomResourceDefinitionVersion>,
   path: string,
-): Problems {
+): FieldErrors {
   const root = schema?.openAPIV3Schema
   if (root === undefined) return []
   const seen = new Set<string>()
@@ -248,7 +248,7 @@ export const missingApproval = `protected groups must have approval annotation "
 /** Upstream's message for a malformed approval annotation. */
 export const invalidApproval = `protected groups must have approval annotation "${approvalAnnotation}" with either a URL or a reason starting with "unapproved", see https://github.com/kubernetes/enhancements/pull/1111`
 
-function approvalProblems(definition: CustomResourceDefinition): Problems {
+function approvalProblems(definition: CustomResourceDefinition): FieldErrors {
   const path = `metadata.annotations[${approvalAnnotation}]`
   const { state, text } = approvalOf(definition)
   if (state === 'missing') return [required(path, missingApproval)]
@@ -258,7 +258,7 @@ function approvalProblems(definition: CustomResourceDefinition): Problems {
 function storedVersionProblems(
   { versions = [] }: Partial<CustomResourceDefinitionSpec>,
   stored: readonly string[] = [],
-): Problems {
+): FieldErrors {
   return stored
     .map((name, index) => {
       if (versions.some((version) => version.name === name)) return undefined
@@ -272,7 +272,7 @@ function storedVersionProblems(
 export function definitionUpdateProblems(
   { spec: next }: CustomResourceDefinition,
   { spec: previous, status }: CustomResourceDefinition,
-): Problems {
+): FieldErrors {
   if (next === undefined || previous === undefined) return []
   const isEstablished = isConditionTrue(status?.conditions, 'Established')
   return collect(

@@ -11,21 +11,21 @@ import { annotationProblems, labelProblems } from '../meta/labels.ts'
 import { dns1035LabelProblems, pathSegmentProblems } from '../meta/names.ts'
 import { trusted } from '../meta/json.ts'
 import type { ObjectMeta } from '../types.ts'
-import { fieldSchema, ownProperty, reaching, type Schema } from './json-schema.ts'
+import { fieldSchema, ownProperty, subtreeTestOf, type CrdSchema } from './json-schema.ts'
 
-const reachesResources = reaching((schema) => schema['x-kubernetes-embedded-resource'] === true)
+const reachesResources = subtreeTestOf((schema) => schema['x-kubernetes-embedded-resource'] === true)
 
 /** Validates all embedded resources in a value, including the value itself if its schema marks it as one. */
 export function embeddedProblems(
   value: unknown,
-  schema: Schema | undefined,
+  schema: CrdSchema | undefined,
   path: string,
 ): readonly FieldError[] {
   if (schema === undefined || !reachesResources(schema)) return []
   if (isArray(value))
     return value.flatMap((item, index) => embeddedProblems(item, schema.items, `${path}[${index}]`))
   if (!isObject(value)) return []
-  const own = schema['x-kubernetes-embedded-resource'] === true ? resourceProblems(value, path) : []
+  const own = schema['x-kubernetes-embedded-resource'] === true ? embeddedResourceProblems(value, path) : []
   const inner = Object.entries(value).flatMap(([name, field]) => {
     const isOwn = ownProperty(schema, name) !== undefined
     const at = path === '' ? name : isOwn ? `${path}.${name}` : `${path}[${name}]`
@@ -35,7 +35,7 @@ export function embeddedProblems(
 }
 
 /** Validates one resource's apiVersion, kind and metadata. */
-export function resourceProblems(object: JsonObject, path: string): readonly FieldError[] {
+export function embeddedResourceProblems(object: JsonObject, path: string): readonly FieldError[] {
   const at = (name: string) => (path === '' ? name : `${path}.${name}`)
   return [
     ...textProblems(object['apiVersion'], at('apiVersion'), (text) =>

@@ -3,14 +3,14 @@
  *
  * Source: apiextensions-apiserver pkg/apiserver/schema/cel/validation.go (ValidFieldPath).
  */
-import { ownProperty, type Schema, valueSchema } from './json-schema.ts'
+import { ownProperty, type CrdSchema, valueSchema } from './json-schema.ts'
 
-export type FoundField = { readonly schema: Schema } | { readonly problem: string }
+export type FieldSchemaLookup = { readonly schema: CrdSchema } | { readonly problem: string }
 
 const step = /^(?:\.([^.[\]]+)|\['((?:\\.|[^'\\])*)'\])/
 
 /** Returns the schema at a path, or the reason why the path is invalid. */
-export function fieldPathSchema(path: string, schema: Schema): FoundField {
+export function fieldPathSchema(path: string, schema: CrdSchema): FieldSchemaLookup {
   let rest = path
   let at = schema
   while (rest !== '') {

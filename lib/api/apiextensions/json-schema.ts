@@ -17,14 +17,14 @@ type Simple = Omit<
   'items' | 'properties' | 'additionalProperties' | 'allOf' | 'anyOf' | 'oneOf' | 'not'
 >
 
-export type Schema = Simple & {
-  readonly items?: Schema | undefined
-  readonly properties?: Readonly<Record<string, Schema>> | undefined
-  readonly additionalProperties?: Schema | boolean | undefined
-  readonly allOf?: readonly Schema[] | undefined
-  readonly anyOf?: readonly Schema[] | undefined
-  readonly oneOf?: readonly Schema[] | undefined
-  readonly not?: Schema | undefined
+export type CrdSchema = Simple & {
+  readonly items?: CrdSchema | undefined
+  readonly properties?: Readonly<Record<string, CrdSchema>> | undefined
+  readonly additionalProperties?: CrdSchema | boolean | undefined
+  readonly allOf?: readonly CrdSchema[] | undefined
+  readonly anyOf?: readonly CrdSchema[] | undefined
+  readonly oneOf?: readonly CrdSchema[] | undefined
+  readonly not?: CrdSchema | undefined
 }
 
 export type { ValidationRule }
@@ -45,34 +45,34 @@ export interface SchemaLocation {
   readonly occurrences: number
 }
 
-/** Narrows the API type to `Schema`. The decoder has already checked the structure. */
-export function asSchema(schema: JSONSchemaProps): Schema {
-  return trusted<Schema>(schema)
+/** Narrows the API type to `CrdSchema`. The decoder has already checked the structure. */
+export function asSchema(schema: JSONSchemaProps): CrdSchema {
+  return trusted<CrdSchema>(schema)
 }
 
-export function preserves(schema: Schema | undefined): boolean {
+export function preserves(schema: CrdSchema | undefined): boolean {
   return schema?.['x-kubernetes-preserve-unknown-fields'] === true
 }
 
 /** Fields that every resource has, regardless of its schema. */
 export const metaFields: ReadonlySet<string> = new Set(['apiVersion', 'kind', 'metadata'])
 
-export function ownProperty(schema: Schema | undefined, name: string): Schema | undefined {
+export function ownProperty(schema: CrdSchema | undefined, name: string): CrdSchema | undefined {
   const { properties } = schema ?? {}
   return properties !== undefined && Object.hasOwn(properties, name) ? properties[name] : undefined
 }
 
-export function valueSchema(schema: Schema | undefined): Schema | undefined {
+export function valueSchema(schema: CrdSchema | undefined): CrdSchema | undefined {
   const additional = schema?.additionalProperties
   return isObject(additional) ? additional : undefined
 }
 
 /** Returns a field's schema from `properties`, falling back to `additionalProperties`. */
-export function fieldSchema(schema: Schema | undefined, name: string): Schema | undefined {
+export function fieldSchema(schema: CrdSchema | undefined, name: string): CrdSchema | undefined {
   return ownProperty(schema, name) ?? valueSchema(schema)
 }
 
-export function isIntOrString(schema: Schema): boolean {
+export function isIntOrString(schema: CrdSchema): boolean {
   return schema['x-kubernetes-int-or-string'] === true
 }
 
@@ -80,9 +80,11 @@ export function isIntOrString(schema: Schema): boolean {
  * Returns a memoized test for whether a schema or any descendant satisfies `predicate`. Traversals use it to
  * skip irrelevant subtrees.
  */
-export function reaching(predicate: (schema: Schema) => boolean): (schema: Schema | undefined) => boolean {
-  const known = new WeakMap<Schema, boolean>()
-  const reaches = (schema: Schema | undefined): boolean => {
+export function subtreeTestOf(
+  predicate: (schema: CrdSchema) => boolean,
+): (schema: CrdSchema | undefined) => boolean {
+  const known = new WeakMap<CrdSchema, boolean>()
+  const reaches = (schema: CrdSchema | undefined): boolean => {
     if (schema === undefined) return false
     const found = known.get(schema)
     if (found !== undefined) return found

@@ -3,15 +3,15 @@
  *
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go.
  */
-import { checkEnum, collect, type Problems } from '../meta/field-checks.ts'
+import { checkEnum, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
-import { ownProperty, type Schema } from './json-schema.ts'
+import { ownProperty, type CrdSchema } from './json-schema.ts'
 
 const listType = 'x-kubernetes-list-type'
 const mapType = 'x-kubernetes-map-type'
 const mapKeys = 'x-kubernetes-list-map-keys'
 
-export function listTypeProblems(schema: Schema, path: string): Problems {
+export function listTypeProblems(schema: CrdSchema, path: string): FieldErrors {
   const { type, [listType]: list, [mapType]: map, [mapKeys]: keys = [] } = schema
   if (list === undefined && map === undefined && keys.length === 0) return []
   const expect = (name: string, found: string | undefined, wanted: string, when: string) => {
@@ -33,13 +33,13 @@ export function listTypeProblems(schema: Schema, path: string): Problems {
   )
 }
 
-function nullableItems({ items, [listType]: list }: Schema, path: string): Problems {
+function nullableItems({ items, [listType]: list }: CrdSchema, path: string): FieldErrors {
   if (items?.nullable !== true) return []
   return [forbiddenField(`${path}.items.nullable`, `cannot be nullable when ${listType} is ${list ?? ''}`)]
 }
 
 /** Set items are compared as whole values, so they must be atomic. */
-function setProblems(schema: Schema, path: string): Problems {
+function setProblems(schema: CrdSchema, path: string): FieldErrors {
   const { type, [listType]: list = 'atomic', [mapType]: map } = schema.items ?? {}
   const text = `must be atomic as item of a list with ${listType}=set`
   return collect(
@@ -49,7 +49,7 @@ function setProblems(schema: Schema, path: string): Problems {
   )
 }
 
-function mapProblems(schema: Schema, path: string): Problems {
+function mapProblems(schema: CrdSchema, path: string): FieldErrors {
   const { items, [mapKeys]: keys = [] } = schema
   if (items === undefined) return [required(`${path}.items`, `must have a schema if ${listType} is map`)]
   const text = `must be object if parent array's ${listType} is map`
@@ -62,7 +62,7 @@ function mapProblems(schema: Schema, path: string): Problems {
   )
 }
 
-function keyProblems({ items, [mapKeys]: keys }: Schema, path: string, key: string): Problems {
+function keyProblems({ items, [mapKeys]: keys }: CrdSchema, path: string, key: string): FieldErrors {
   const property = ownProperty(items, key)
   if (property === undefined)
     return [invalidValue(`${path}.${mapKeys}`, keys, 'entries must all be names of item properties')]

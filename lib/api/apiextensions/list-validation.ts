@@ -7,14 +7,14 @@ import { isDefined } from '../../platform/narrowing.ts'
 import type { FieldError } from '../meta/field-error.ts'
 import { duplicate, invalidValue } from '../meta/field-error.ts'
 import { canonicalJson, isArray, isObject } from '../meta/json.ts'
-import { fieldSchema, ownProperty, reaching, type Schema } from './json-schema.ts'
+import { fieldSchema, ownProperty, subtreeTestOf, type CrdSchema } from './json-schema.ts'
 
-const reachesLists = reaching(({ 'x-kubernetes-list-type': type }) => type === 'set' || type === 'map')
+const reachesLists = subtreeTestOf(({ 'x-kubernetes-list-type': type }) => type === 'set' || type === 'map')
 
 /** Reports duplicate set items and duplicate map keys. */
 export function listProblems(
   value: unknown,
-  schema: Schema | undefined,
+  schema: CrdSchema | undefined,
   path: string,
 ): readonly FieldError[] {
   if (schema === undefined || !reachesLists(schema)) return []
@@ -30,7 +30,7 @@ export function listProblems(
   })
 }
 
-function ownProblems(list: readonly unknown[], schema: Schema, path: string): readonly FieldError[] {
+function ownProblems(list: readonly unknown[], schema: CrdSchema, path: string): readonly FieldError[] {
   const type = schema['x-kubernetes-list-type']
   if (type === 'set') return repeated(list, path)
   if (type !== 'map') return []

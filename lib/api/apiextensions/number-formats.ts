@@ -2,7 +2,7 @@
 import type { Features } from '../features.ts'
 import { type FieldError, invalidValue } from '../meta/field-error.ts'
 import { isArray, isObject } from '../meta/json.ts'
-import { fieldSchema, type Schema } from './json-schema.ts'
+import { fieldSchema, type CrdSchema } from './json-schema.ts'
 
 const floatMax = 3.402_823_466_385_288_6e38
 
@@ -12,12 +12,12 @@ const floatMax = 3.402_823_466_385_288_6e38
  */
 export function numberFormatProblems(
   { minor }: Features,
-  schema: Schema,
+  schema: CrdSchema,
   next: unknown,
   previous?: unknown,
 ): readonly FieldError[] {
   const problems: FieldError[] = []
-  const visit = (value: unknown, old: unknown, own: Schema | undefined, path: string): void => {
+  const visit = (value: unknown, old: unknown, own: CrdSchema | undefined, path: string): void => {
     if (own === undefined || value === old) return
     if (isArray(value))
       for (const [index, item] of value.entries())
@@ -37,7 +37,7 @@ export function numberFormatProblems(
   return problems
 }
 
-function fits(value: number, { type, format }: Schema): boolean {
+function fits(value: number, { type, format }: CrdSchema): boolean {
   if (type === 'integer' && format === 'int32') return !(value < -(2 ** 31) || value >= 2 ** 31)
   return !(type === 'number' && format === 'float' && Math.abs(value) > floatMax)
 }

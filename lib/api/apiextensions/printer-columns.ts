@@ -3,12 +3,12 @@
  *
  * Source: apiextensions-apiserver pkg/registry/customresource/tableconvertor.
  */
-import type { Column, KubeObject } from '../kind.ts'
+import type { TableColumn, KubeObject } from '../kind.ts'
 import { ageColumn, nameColumn } from '../meta/columns.ts'
 import { isInteger, isNumber } from '../meta/int64.ts'
 import { type JsonPath, JsonPathError, parseJsonPath } from '../meta/json-path.ts'
 import { stringifyJson } from '../meta/json-text.ts'
-import { age, parseTime } from '../meta/time.ts'
+import { age, parseApiTime } from '../meta/time.ts'
 import type { CustomResourceColumnDefinition } from '../types.ts'
 
 type Cell = string | number | boolean | null
@@ -16,13 +16,13 @@ const types = ['string', 'integer', 'number', 'boolean', 'date'] as const
 
 export function printerColumns(
   definitions: readonly CustomResourceColumnDefinition[] | undefined,
-): readonly Column<KubeObject>[] {
+): readonly TableColumn<KubeObject>[] {
   if (definitions === undefined || definitions.length === 0) return [nameColumn(), ageColumn()]
   return [nameColumn(), ...definitions.flatMap(columnOf)]
 }
 
 /** A column with an invalid JSONPath is omitted. */
-function columnOf(definition: CustomResourceColumnDefinition): readonly Column<KubeObject>[] {
+function columnOf(definition: CustomResourceColumnDefinition): readonly TableColumn<KubeObject>[] {
   const { name, jsonPath, format = '', priority = 0 } = definition
   const path = readPath(jsonPath)
   const type = types.find((one) => one === definition.type)
@@ -56,6 +56,6 @@ function cellOf(value: unknown, type: (typeof types)[number], nowMs: number): Ce
       return typeof value === 'boolean' ? value : null
     case 'date':
       if (typeof value !== 'string') return null
-      return parseTime(value) === undefined ? '<invalid>' : age(value, nowMs)
+      return parseApiTime(value) === undefined ? '<invalid>' : age(value, nowMs)
   }
 }

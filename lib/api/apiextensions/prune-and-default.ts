@@ -10,8 +10,8 @@
 import type { KubeObject } from '../kind.ts'
 import { deepClone, isArray, isObject, setField, trusted } from '../meta/json.ts'
 import type { JsonObject } from '../meta/json.ts'
-import { definitionOf, objectMetaName } from '../meta/schema.ts'
-import { fieldSchema, metaFields, ownProperty, preserves, type Schema } from './json-schema.ts'
+import { schemaDefinitionOf, objectMetaName } from '../meta/schema.ts'
+import { fieldSchema, metaFields, ownProperty, preserves, type CrdSchema } from './json-schema.ts'
 
 export interface PruneOptions {
   /** Collects the paths of pruned fields, such as `spec.list[0].typo`. */
@@ -34,7 +34,7 @@ interface Location {
 /** @param isResource whether the value implicitly has apiVersion, kind and metadata */
 export function pruneAndDefault(
   value: unknown,
-  schema: Schema | undefined,
+  schema: CrdSchema | undefined,
   isResource: boolean,
   options: PruneOptions = {},
 ): unknown {
@@ -42,13 +42,13 @@ export function pruneAndDefault(
 }
 
 /** `pruneAndDefault` for a whole custom resource, which keeps its apiVersion, kind and metadata. */
-export function normalizeResource(object: KubeObject, schema: Schema, options?: PruneOptions): KubeObject {
+export function normalizeResource(object: KubeObject, schema: CrdSchema, options?: PruneOptions): KubeObject {
   return trusted<KubeObject>(pruneAndDefault(object, schema, true, options))
 }
 
 function normalizeValue(
   value: unknown,
-  schema: Schema | undefined,
+  schema: CrdSchema | undefined,
   location: Location,
   options: PruneOptions,
 ): unknown {
@@ -62,7 +62,7 @@ function normalizeValue(
 
 function normalizeList(
   list: readonly unknown[],
-  schema: Schema | undefined,
+  schema: CrdSchema | undefined,
   location: Location,
   options: PruneOptions,
 ): readonly unknown[] {
@@ -84,7 +84,7 @@ function normalizeList(
 
 /** Prunes the metadata of an embedded resource. */
 function knownMetadata(metadata: JsonObject, path: string, { unknownFields }: PruneOptions): JsonObject {
-  const { fields } = definitionOf(objectMetaName)
+  const { fields } = schemaDefinitionOf(objectMetaName)
   const unknown = Object.keys(metadata).filter((name) => !fields.has(name))
   if (unknown.length === 0) return metadata
   unknownFields?.push(...unknown.map((name) => `${path}.${name}`))
@@ -93,7 +93,7 @@ function knownMetadata(metadata: JsonObject, path: string, { unknownFields }: Pr
 
 function normalizeObject(
   object: JsonObject,
-  schema: Schema | undefined,
+  schema: CrdSchema | undefined,
   location: Location,
   options: PruneOptions,
 ): JsonObject {
@@ -131,19 +131,19 @@ function normalizeObject(
   return isChanged || hasDefaults ? result : object
 }
 
-function orDefault(value: unknown, schema: Schema | undefined, options: PruneOptions): unknown {
+function orDefault(value: unknown, schema: CrdSchema | undefined, options: PruneOptions): unknown {
   if (value !== null || schema?.nullable === true || options.withoutDefaults) return value
   return deepClone(schema?.default ?? null)
 }
 
-function isKnown(schema: Schema | undefined, name: string): boolean {
+function isKnown(schema: CrdSchema | undefined, name: string): boolean {
   return ownProperty(schema, name) !== undefined || schema?.additionalProperties !== undefined
 }
 
 /** Caches, per schema, the names of the properties that have a default. */
-const defaulted = new WeakMap<Schema, readonly string[]>()
+const defaulted = new WeakMap<CrdSchema, readonly string[]>()
 
-function defaultedNames(schema: Schema): readonly string[] {
+function defaultedNames(schema: CrdSchema): readonly string[] {
   const known = defaulted.get(schema)
   if (known !== undefined) return known
   const { properties = {} } = schema
@@ -154,7 +154,7 @@ function defaultedNames(schema: Schema): readonly string[] {
 
 function fillDefaults(
   object: Record<string, unknown>,
-  schema: Schema | undefined,
+  schema: CrdSchema | undefined,
   location: Location,
   options: PruneOptions,
 ): boolean {

@@ -1,13 +1,13 @@
 import t from 'tap'
 import { defaultFeatures } from '../features.ts'
 import { schemaLimits } from '../cel/schema-extent.ts'
-import type { Problems } from '../meta/field-checks.ts'
-import type { Schema } from './json-schema.ts'
+import type { FieldErrors } from '../meta/field-checks.ts'
+import type { CrdSchema } from './json-schema.ts'
 import { compiledRules } from './rules.ts'
 import { schemaProblems } from './schema-validation.ts'
 
-const text: Schema = { type: 'string', maxLength: 100 }
-const self: Schema = {
+const text: CrdSchema = { type: 'string', maxLength: 100 }
+const self: CrdSchema = {
   type: 'object',
   properties: {
     n: { type: 'integer' },
@@ -66,7 +66,7 @@ const costs: readonly (readonly [rule: string, cost: number])[] = [
   ["'%s'.format([self.text]) != ''", 13],
 ]
 
-function problemsOf(items: Schema, bounds: Schema): Problems {
+function problemsOf(items: CrdSchema, bounds: CrdSchema): FieldErrors {
   const steps = schemaProblems(
     { type: 'object', properties: { list: { type: 'array', items, ...bounds } } },
     'schema',
@@ -92,7 +92,7 @@ void t.test('rule cost estimates match upstream', async (t) => {
 })
 
 void t.test('rule cost is multiplied by the maximum list size and summed over the schema', async (t) => {
-  const ruled = (count: number): Schema => ({
+  const ruled = (count: number): CrdSchema => ({
     ...text,
     'x-kubernetes-validations': Array.from({ length: count }, () => ({ rule: "self.matches('^a')" })),
   })
@@ -105,7 +105,7 @@ void t.test('rule cost is multiplied by the maximum list size and summed over th
 })
 
 void t.test('a cost that only an unknown size or a list function causes is tolerable', async (t) => {
-  const ruled = (rule: string): Schema => ({
+  const ruled = (rule: string): CrdSchema => ({
     type: 'array',
     items: { type: 'integer' },
     'x-kubernetes-validations': [{ rule }],

@@ -7,9 +7,9 @@
 import { times } from '../cel/call-estimate.ts'
 import { occurrencesMax, schemaLimits } from '../cel/schema-extent.ts'
 import type { Features } from '../features.ts'
-import { collect, type Problems } from '../meta/field-checks.ts'
+import { collect, type FieldErrors } from '../meta/field-checks.ts'
 import { forbiddenField } from '../meta/field-error.ts'
-import type { Schema, SchemaLocation } from './json-schema.ts'
+import type { CrdSchema, SchemaLocation } from './json-schema.ts'
 import { compiledRules } from './rules.ts'
 
 const expressionCostMax = 10_000_000
@@ -28,11 +28,11 @@ interface ExpressionCost {
  * Kubernetes' estimate, and not in the lenient one.
  */
 export function costProblems(
-  parts: readonly (readonly [Schema, SchemaLocation])[],
+  parts: readonly (readonly [CrdSchema, SchemaLocation])[],
   rootPath: string,
   { minor }: Features,
-): Problems {
-  const problemsIf = (isLenient: boolean): Problems =>
+): FieldErrors {
+  const problemsIf = (isLenient: boolean): FieldErrors =>
     excesses(
       parts.flatMap(([schema, location]) => ruleCosts(schema, location, { minor, isLenient })),
       rootPath,
@@ -44,7 +44,7 @@ export function costProblems(
 
 /** The worst-case costs of a schema's own expressions, excluding its descendants. */
 function ruleCosts(
-  schema: Schema,
+  schema: CrdSchema,
   location: SchemaLocation,
   settings: Pick<Features, 'minor' | 'isLenient'>,
 ): readonly ExpressionCost[] {
@@ -62,7 +62,7 @@ function ruleCosts(
   })
 }
 
-function excesses(costs: readonly ExpressionCost[], rootPath: string): Problems {
+function excesses(costs: readonly ExpressionCost[], rootPath: string): FieldErrors {
   const single = costs
     .filter(({ cost }) => cost > expressionCostMax)
     .map(({ path, field, cost }) =>

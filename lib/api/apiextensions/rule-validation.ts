@@ -3,24 +3,24 @@
  *
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go.
  */
-import type { PortabilityProblem, Program } from '../cel/program.ts'
+import type { PortabilityProblem, CelProgram } from '../cel/program.ts'
 import type { Features } from '../features.ts'
-import { checkEnum, collect, type Problems } from '../meta/field-checks.ts'
+import { checkEnum, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { type FieldError, invalidValue, required } from '../meta/field-error.ts'
 import type { ValidationRule } from '../types.ts'
 import { fieldPathSchema } from './field-path.ts'
-import type { Schema, SchemaLocation } from './json-schema.ts'
+import type { CrdSchema, SchemaLocation } from './json-schema.ts'
 import { type CompiledRule, compiledRules } from './rules.ts'
 
 const reasons = ['FieldValueDuplicate', 'FieldValueForbidden', 'FieldValueInvalid', 'FieldValueRequired']
 
 /** @param isBroken the schema or a descendant is invalid, so compiling would only add redundant errors */
 export function ruleDefinitionProblems(
-  schema: Schema,
+  schema: CrdSchema,
   location: SchemaLocation,
   isBroken: boolean,
   features: Features,
-): Problems {
+): FieldErrors {
   const rules = schema['x-kubernetes-validations'] ?? []
   const at = (index: number) => `${location.path}.x-kubernetes-validations[${index}]`
   const problems = rules.flatMap((rule, index) => textProblems(rule, schema, at(index)))
@@ -34,7 +34,7 @@ function hasLineBreak(text: string): boolean {
   return /[\n\r]/.test(text)
 }
 
-function textProblems(rule: ValidationRule, schema: Schema, path: string): Problems {
+function textProblems(rule: ValidationRule, schema: CrdSchema, path: string): FieldErrors {
   const { message = '', messageExpression, reason, fieldPath } = rule
   const problems: FieldError[] = []
   if (!rule.rule?.trim()) problems.push(required(`${path}.rule`, 'rule is not specified'))
@@ -58,7 +58,7 @@ function textProblems(rule: ValidationRule, schema: Schema, path: string): Probl
 
 function expressionProblem(
   compileError: string | undefined,
-  program: Program | undefined,
+  program: CelProgram | undefined,
   features: Features,
 ): PortabilityProblem | undefined {
   return compileError === undefined
@@ -71,7 +71,7 @@ function compilerProblems(
   { uncorrelatable }: SchemaLocation,
   path: string,
   features: Features,
-): Problems {
+): FieldErrors {
   const { rule, usesOldSelf } = compiled
   const problem = expressionProblem(compiled.problem, compiled.program, features)
   const messageProblem = expressionProblem(compiled.messageProblem, compiled.message, features)

@@ -10,7 +10,7 @@
  */
 import { CelError, CompileError, CostError, NoSuchOverload } from '../cel/errors.ts'
 import { CostMeter } from '../cel/runtime-cost.ts'
-import { compile, costPerCallMax, costPerObjectMax, type Program } from '../cel/program.ts'
+import { compile, costPerCallMax, costPerObjectMax, type CelProgram } from '../cel/program.ts'
 import { schemaType } from '../cel/schema-type.ts'
 import { bool, type CelType, optionalOf, string } from '../cel/types.ts'
 import { type CelValue, fromJson, Optional } from '../cel/values.ts'
@@ -19,14 +19,20 @@ import type { FieldError } from '../meta/field-error.ts'
 import { duplicate, forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual, isArray, isObject } from '../meta/json.ts'
 import type { JsonObject } from '../meta/json.ts'
-import { ownProperty, reaching, type Schema, type ValidationRule, valueSchema } from './json-schema.ts'
+import {
+  ownProperty,
+  subtreeTestOf,
+  type CrdSchema,
+  type ValidationRule,
+  valueSchema,
+} from './json-schema.ts'
 import { oldField, oldItems } from './value-validation.ts'
 
 /** A compiled rule, or its compile error. */
 export interface CompiledRule {
   readonly rule: ValidationRule
-  readonly program: Program | undefined
-  readonly message: Program | undefined
+  readonly program: CelProgram | undefined
+  readonly message: CelProgram | undefined
   readonly usesOldSelf: boolean
   /** The compiler's error message. */
   readonly problem: string | undefined
@@ -34,7 +40,7 @@ export interface CompiledRule {
 }
 
 const messageBytesMax = 5 * 1024
-const known = new WeakMap<Schema, readonly CompiledRule[]>()
+const known = new WeakMap<CrdSchema, readonly CompiledRule[]>()
 
 /** Whether the expression uses the variable `oldSelf`. String literals and field names do not count. */
 function referencesOldSelf(text: string): boolean {
@@ -46,7 +52,7 @@ function tryCompile(
   text: string,
   variables: ReadonlyMap<string, CelType>,
   result: CelType,
-): { readonly program?: Program; readonly problem?: string } {
+): { readonly program?: CelProgram; readonly problem?: string } {
   try {
     return { program: compile(text, { variables, resultTypes: [result] }) }
   } catch (error) {
@@ -77,7 +83,7 @@ function compileRule(rule: ValidationRule, self: CelType): CompiledRule {
  * Compiles the rules of a schema and its `allOf`, excluding descendants. `isRoot` marks the schema of a whole
  * resource.
  */
-export function compiledRules(schema: Schema, isRoot: boolean): readonly CompiledRule[] {
+export function compiledRules(schema: CrdSchema, isRoot: boolean): readonly CompiledRule[] {
   const found = known.get(schema)
   if (found !== undefined) return found
   const isResource = isRoot || schema['x-kubernetes-embedded-resource'] === true
@@ -96,7 +102,7 @@ function withoutType(rule: ValidationRule): CompiledRule {
 }
 
 /** Whether a schema or any descendant has rules. */
-export const reachesRules = reaching((schema) =>
+export const reachesRules = subtreeTestOf((schema) =>
   [schema, ...(schema.allOf ?? [])].some((part) => (part['x-kubernetes-validations'] ?? []).length > 0),
 )
 
@@ -127,14 +133,14 @@ class Run {
   }
 
   /** Evaluates the rules for a value and its descendants. */
-  walk(value: unknown, schema: Schema, location: Location): void {
+  walk(value: unknown, schema: CrdSchema, location: Location): void {
     if (value === null || value === undefined || !reachesRules(schema)) return
     this.#runRules(value, schema, location)
     if (isArray(value)) this.#walkList(value, schema, location)
     else if (isObject(value)) this.#walkObject(value, schema, location)
   }
 
-  #walkList(list: readonly unknown[], schema: Schema, location: Location): void {
+  #walkList(list: readonly unknown[], schema: CrdSchema, location: Location): void {
     const { items } = schema
     if (items === undefined) return
     const oldOf = oldItems(schema, location.old)
@@ -149,7 +155,7 @@ class Run {
     }
   }
 
-  #walkObject(object: JsonObject, schema: Schema, location: Location): void {
+  #walkObject(object: JsonObject, schema: CrdSchema, location: Location): void {
     const values = valueSchema(schema)
     for (const [name, value] of Object.entries(object)) {
       const own = ownProperty(schema, name)
@@ -165,7 +171,7 @@ class Run {
     }
   }
 
-  #runRules(value: unknown, schema: Schema, location: Location): void {
+  #runRules(value: unknown, schema: CrdSchema, location: Location): void {
     const rules = compiledRules(schema, location.isRoot)
     if (rules.length === 0) return
     const isResource = location.isRoot || schema['x-kubernetes-embedded-resource'] === true
@@ -198,7 +204,7 @@ class Run {
 
   /** If evaluation fails, records the error and returns undefined. @throws BudgetExhausted */
   #evaluate(
-    program: Program,
+    program: CelProgram,
     variables: Variables,
     { what, report }: { readonly what: string; readonly report: (text: string) => void },
   ): CelValue | undefined {
@@ -243,7 +249,7 @@ type Variables = ReadonlyMap<string, CelValue>
 interface RuleInput {
   readonly self: CelValue
   readonly oldSelf: CelValue | undefined
-  readonly schema: Schema
+  readonly schema: CrdSchema
   readonly location: Location
 }
 
@@ -283,9 +289,9 @@ function problemFor(
 }
 
 /** Evaluates a schema's rules against an object. Pass `previous` for an update. */
-export function ruleProblems(
+export function celRuleProblems(
   object: unknown,
-  schema: Schema,
+  schema: CrdSchema,
   previous?: unknown,
   onCost?: CostListener,
 ): readonly FieldError[] {

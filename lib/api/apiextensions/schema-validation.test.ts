@@ -1,9 +1,9 @@
 import t from 'tap'
 import { defaultFeatures } from '../features.ts'
-import type { Schema } from './json-schema.ts'
+import type { CrdSchema } from './json-schema.ts'
 import { schemaProblems } from './schema-validation.ts'
 
-function problemsOf(schema: Schema, hasStatus = false): readonly string[] {
+function problemsOf(schema: CrdSchema, hasStatus = false): readonly string[] {
   const steps = schemaProblems(schema, 's', hasStatus, defaultFeatures)
   for (;;) {
     const step = steps.next()
@@ -11,12 +11,12 @@ function problemsOf(schema: Schema, hasStatus = false): readonly string[] {
   }
 }
 
-function withSpec(spec: Schema): Schema {
+function withSpec(spec: CrdSchema): CrdSchema {
   return { type: 'object', properties: { spec } }
 }
 
 void t.test('a structural schema is valid', (t) => {
-  const port: Schema = {
+  const port: CrdSchema = {
     anyOf: [{ type: 'integer' }, { type: 'string' }],
     'x-kubernetes-int-or-string': true,
     pattern: '^[0-9]+$',
@@ -46,7 +46,7 @@ void t.test('every field must have a type outside anyOf, oneOf and allOf', (t) =
 
 void t.test('unsupported constructs are rejected with their path', (t) => {
   const at = 's.properties[spec]'
-  const cases: readonly (readonly [Schema, string])[] = [
+  const cases: readonly (readonly [CrdSchema, string])[] = [
     [{ type: 'null' }, `${at}.type: Forbidden: type cannot be set to null, use nullable as an alternative`],
     [
       { type: 'string', pattern: '(' },

@@ -13,7 +13,7 @@ import { isDefined } from '../../platform/narrowing.ts'
 import type { Features } from '../features.ts'
 import { CelError } from '../cel/errors.ts'
 import { compilePattern } from '../cel/library/regex.ts'
-import { checkEnum, collect, forbidFields, type Problems } from '../meta/field-checks.ts'
+import { checkEnum, collect, forbidFields, type FieldErrors } from '../meta/field-checks.ts'
 import { type FieldError, forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual, isArray, isObject } from '../meta/json.ts'
 import { embeddedProblems } from './embedded-resources.ts'
@@ -22,8 +22,8 @@ import {
   metaFields,
   ownProperty,
   preserves,
-  reaching,
-  type Schema,
+  subtreeTestOf,
+  type CrdSchema,
   type SchemaLocation,
   valueSchema,
 } from './json-schema.ts'
@@ -47,7 +47,7 @@ const preserving = 'x-kubernetes-preserve-unknown-fields'
 
 /** Validates a version's schema incrementally. */
 export function* schemaProblems(
-  schema: Schema,
+  schema: CrdSchema,
   path: string,
   hasStatus: boolean,
   features: Features,
@@ -70,8 +70,8 @@ export function* schemaProblems(
     uncorrelatable: undefined,
     occurrences: 1,
   }
-  const ruled: (readonly [Schema, SchemaLocation])[] = []
-  const pending: (readonly [Schema, SchemaLocation])[] = [[schema, root]]
+  const ruled: (readonly [CrdSchema, SchemaLocation])[] = []
+  const pending: (readonly [CrdSchema, SchemaLocation])[] = [[schema, root]]
   for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
     yield
     const [part, location] = next
@@ -79,7 +79,7 @@ export function* schemaProblems(
     if ((part['x-kubernetes-validations'] ?? []).length > 0) ruled.push(next)
     pending.push(...partsBelow(part, location).reverse())
   }
-  const compiled: (readonly [Schema, SchemaLocation])[] = []
+  const compiled: (readonly [CrdSchema, SchemaLocation])[] = []
   for (const [part, location] of ruled) {
     yield
     const isBroken = problems.some(
@@ -95,7 +95,7 @@ export function* schemaProblems(
 }
 
 /** Validates one schema node, excluding its descendants. */
-function problemsAt(schema: Schema, location: SchemaLocation): Problems {
+function problemsAt(schema: CrdSchema, location: SchemaLocation): FieldErrors {
   const { path } = location
   return [
     ...unsupported(schema, location),
@@ -105,9 +105,9 @@ function problemsAt(schema: Schema, location: SchemaLocation): Problems {
   ]
 }
 
-function partsBelow(schema: Schema, location: SchemaLocation): (readonly [Schema, SchemaLocation])[] {
+function partsBelow(schema: CrdSchema, location: SchemaLocation): (readonly [CrdSchema, SchemaLocation])[] {
   const { path, level } = location
-  const parts: (readonly [Schema, SchemaLocation])[] = []
+  const parts: (readonly [CrdSchema, SchemaLocation])[] = []
   const values = valueSchema(schema)
   const occurrences = location.occurrences * ((values ? schema.maxProperties : schema.maxItems) ?? Infinity)
   if (values !== undefined) {
@@ -153,7 +153,7 @@ const unsupportedKeywords = [
 ] as const
 
 /** Rejects OpenAPI features that custom resources do not support. */
-function unsupported(schema: Schema, { path, noDefaults, isInsideMeta }: SchemaLocation): Problems {
+function unsupported(schema: CrdSchema, { path, noDefaults, isInsideMeta }: SchemaLocation): FieldErrors {
   const forbid = (name: string, why: string) => forbiddenField(`${path}.${name}`, why)
   return collect(
     unsupportedKeywords
@@ -181,7 +181,7 @@ const emptyTypeTexts: Readonly<Record<SchemaLocation['level'], string>> = {
 }
 
 /** Checks that the schema specifies exactly one structure for its value. */
-function shapeProblems(schema: Schema, location: SchemaLocation): Problems {
+function shapeProblems(schema: CrdSchema, location: SchemaLocation): FieldErrors {
   const { path, level } = location
   const { type = '', additionalProperties, properties = {} } = schema
   const isEmbedded = schema[embedded] === true
@@ -218,7 +218,7 @@ function shapeProblems(schema: Schema, location: SchemaLocation): Problems {
   )
 }
 
-function intOrStringProblems(schema: Schema, path: string): Problems {
+function intOrStringProblems(schema: CrdSchema, path: string): FieldErrors {
   if (!isIntOrString(schema)) return []
   const text = 'must be false if x-kubernetes-int-or-string is true'
   return ([preserving, embedded] as const)
@@ -227,7 +227,7 @@ function intOrStringProblems(schema: Schema, path: string): Problems {
 }
 
 /** A schema must not change the types of apiVersion, kind or metadata. */
-function metaProblems(schema: Schema, { path, level }: SchemaLocation, isEmbedded: boolean): Problems {
+function metaProblems(schema: CrdSchema, { path, level }: SchemaLocation, isEmbedded: boolean): FieldErrors {
   if (level !== 'root' && !isEmbedded) return []
   const wanted = { kind: 'string', apiVersion: 'string', metadata: 'object' }
   const problems = Object.entries(wanted)
@@ -254,13 +254,13 @@ const intOrStringTypes = [{ type: 'integer' }, { type: 'string' }]
  * Detects the only case where a junctor may specify types: `anyOf: [integer, string]`, either directly or as
  * the first item of `allOf`.
  */
-function isLooseIntOrString({ anyOf, allOf }: Schema): 'anyOf' | 'allOf' | undefined {
+function isLooseIntOrString({ anyOf, allOf }: CrdSchema): 'anyOf' | 'allOf' | undefined {
   if (deepEqual(anyOf, intOrStringTypes)) return 'anyOf'
   return deepEqual(allOf?.[0]?.anyOf, intOrStringTypes) ? 'allOf' : undefined
 }
 
 /** `allOf`, `anyOf`, `oneOf` and `not` may constrain values but must not define structure. */
-function junctorProblems(schema: Schema, path: string, loose: 'anyOf' | 'allOf' | undefined): Problems {
+function junctorProblems(schema: CrdSchema, path: string, loose: 'anyOf' | 'allOf' | undefined): FieldErrors {
   const problems: FieldError[] = []
   for (const junctor of ['anyOf', 'allOf', 'oneOf'] as const) {
     if (junctor === 'anyOf' && loose === 'anyOf') continue
@@ -289,7 +289,7 @@ function patternProblem(pattern: string): string | undefined {
   }
 }
 
-const nestedTexts: readonly (readonly [keyof Schema, string])[] = [
+const nestedTexts: readonly (readonly [keyof CrdSchema, string])[] = [
   ['type', 'must be empty to be structural'],
   ['additionalProperties', 'must be undefined to be structural'],
   ['default', 'must be undefined to be structural'],
@@ -305,7 +305,7 @@ const nestedTexts: readonly (readonly [keyof Schema, string])[] = [
   ['x-kubernetes-validations', 'must be empty to be structural'],
 ]
 
-function nestedProblems(part: Schema, path: string, loose: 'anyOf' | undefined): Problems {
+function nestedProblems(part: CrdSchema, path: string, loose: 'anyOf' | undefined): FieldErrors {
   const problems = nestedTexts
     .filter(([name]) => part[name] !== undefined && part[name] !== '' && part[name] !== false)
     .map(([name, text]) => forbiddenField(`${path}.${name}`, text))
@@ -320,11 +320,11 @@ function nestedProblems(part: Schema, path: string, loose: 'anyOf' | undefined):
 
 /** Every field used inside a junctor must also be declared outside it. */
 function incompleteness(
-  restriction: Schema,
-  structure: Schema | undefined,
+  restriction: CrdSchema,
+  structure: CrdSchema | undefined,
   path: string,
   from: string,
-): Problems {
+): FieldErrors {
   if (structure === undefined) return [required(path, `because it is defined in ${from}`)]
   const inner = (['allOf', 'anyOf', 'oneOf'] as const).flatMap((junctor) =>
     (restriction[junctor] ?? []).flatMap((part, index) =>
@@ -336,11 +336,11 @@ function incompleteness(
 }
 
 function nestedIncompleteness(
-  part: Schema,
-  structure: Schema | undefined,
+  part: CrdSchema,
+  structure: CrdSchema | undefined,
   path: string,
   from: string,
-): Problems {
+): FieldErrors {
   if (structure === undefined) return [required(path, `because it is defined in ${from}`)]
   const items = part.items
     ? nestedIncompleteness(part.items, structure.items, `${path}.items`, `${from}.items`)
@@ -352,10 +352,10 @@ function nestedIncompleteness(
   return [...incompleteness(part, structure, path, from), ...items, ...properties]
 }
 
-const reachesDefaults = reaching(({ default: value }) => value !== undefined && value !== null)
+const reachesDefaults = subtreeTestOf(({ default: value }) => value !== undefined && value !== null)
 
 /** The defaults of a schema and its descendants must be valid, and have no field that would be pruned. */
-function defaultProblems(schema: Schema, path: string): Problems {
+function defaultProblems(schema: CrdSchema, path: string): FieldErrors {
   if (!reachesDefaults(schema)) return []
   const items = schema.items === undefined ? [] : defaultProblems(schema.items, `${path}.items`)
   const properties = Object.entries(schema.properties ?? {}).flatMap(([name, property]) =>
@@ -364,7 +364,7 @@ function defaultProblems(schema: Schema, path: string): Problems {
   return [...ownDefaultProblems(schema, `${path}.default`), ...items, ...properties]
 }
 
-function ownDefaultProblems(schema: Schema, path: string): Problems {
+function ownDefaultProblems(schema: CrdSchema, path: string): FieldErrors {
   const { default: value } = schema
   if (value === undefined || value === null) return []
   const isResource = schema['x-kubernetes-embedded-resource'] === true

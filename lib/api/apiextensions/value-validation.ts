@@ -16,7 +16,7 @@ import { stringifyJson } from '../meta/json-text.ts'
 import { deepEqual, isArray, isObject } from '../meta/json.ts'
 import type { JsonObject } from '../meta/json.ts'
 import { hasFormat, isKnownFormat } from './formats.ts'
-import { isIntOrString, ownProperty, type Schema, valueSchema } from './json-schema.ts'
+import { isIntOrString, ownProperty, type CrdSchema, valueSchema } from './json-schema.ts'
 
 interface Result {
   readonly problems: readonly FieldError[]
@@ -32,7 +32,7 @@ interface Old {
 /** Validates a value. Pass `old` on update. `path` is empty for the root object. */
 export function valueProblems(
   value: unknown,
-  schema: Schema,
+  schema: CrdSchema,
   path: string,
   old?: Old,
 ): readonly FieldError[] {
@@ -40,7 +40,7 @@ export function valueProblems(
   return problems.map((problem) => (problem.field === '' ? { ...problem, field: '<nil>' } : problem))
 }
 
-function check(value: unknown, schema: Schema, path: string, old: Old | undefined): Result {
+function check(value: unknown, schema: CrdSchema, path: string, old: Old | undefined): Result {
   const parts = [
     checkType(value, schema, path),
     ...(value === null ? [] : checkKind(value, schema, path, old)),
@@ -60,7 +60,7 @@ function fails(...problems: readonly FieldError[]): Result {
   return { problems, matches: 0 }
 }
 
-function checkKind(value: unknown, schema: Schema, path: string, old: Old | undefined): readonly Result[] {
+function checkKind(value: unknown, schema: CrdSchema, path: string, old: Old | undefined): readonly Result[] {
   const junctors = checkJunctors(value, schema, path, old)
   if (typeof value === 'string') return [junctors, checkText(value, schema, path)]
   if (isNumber(value)) return [junctors, checkNumber(value, schema, path)]
@@ -82,7 +82,7 @@ function typeError(path: string, wanted: string, found: string): FieldError {
   return { ...invalidValue(path, found, detail), type: 'FieldValueTypeInvalid' }
 }
 
-function checkType(value: unknown, schema: Schema, path: string): Result {
+function checkType(value: unknown, schema: CrdSchema, path: string): Result {
   const wanted = isIntOrString(schema) ? ['integer', 'string'] : schema.type ? [schema.type] : []
   if (wanted.length === 0) return fits()
   const found = typeOf(value)
@@ -92,7 +92,7 @@ function checkType(value: unknown, schema: Schema, path: string): Result {
   return hasExpectedType ? fits() : fails(typeError(path, wanted.join(','), found))
 }
 
-function checkEnum(value: unknown, { enum: allowed }: Schema, path: string): Result {
+function checkEnum(value: unknown, { enum: allowed }: CrdSchema, path: string): Result {
   if (allowed === undefined || allowed.length === 0) return fits(0)
   if (allowed.some((one) => deepEqual(one, value))) return fits()
   const texts = allowed.map((one) => JSON.stringify(typeof one === 'string' ? one : stringifyJson(one)))
@@ -104,7 +104,7 @@ function checkEnum(value: unknown, { enum: allowed }: Schema, path: string): Res
   })
 }
 
-function checkText(text: string, schema: Schema, path: string): Result {
+function checkText(text: string, schema: CrdSchema, path: string): Result {
   const { maxLength, minLength, pattern, format } = schema
   const bad = (detail: string) => fails(invalidValue(path, text, `${path} in body ${detail}`))
   if (maxLength !== undefined || minLength !== undefined) {
@@ -128,7 +128,7 @@ function isMultiple(value: number, factor: number): boolean {
   return Math.abs(times - Math.round(times)) < 1e-9 * Math.max(1, Math.abs(times))
 }
 
-function checkNumber(value: number, schema: Schema, path: string): Result {
+function checkNumber(value: number, schema: CrdSchema, path: string): Result {
   const { maximum, minimum, multipleOf } = schema
   const exact = exactValue(value)
   const problems: FieldError[] = []
@@ -146,7 +146,7 @@ function checkNumber(value: number, schema: Schema, path: string): Result {
   return { problems, matches: problems.length === 0 ? 1 : 0 }
 }
 
-function checkList(list: readonly unknown[], schema: Schema, path: string, old: Old | undefined): Result {
+function checkList(list: readonly unknown[], schema: CrdSchema, path: string, old: Old | undefined): Result {
   const { items, maxItems, minItems, uniqueItems } = schema
   const problems: FieldError[] = []
   let matches = 1
@@ -167,7 +167,7 @@ function checkList(list: readonly unknown[], schema: Schema, path: string, old: 
 }
 
 /** Finds the old item that a new one corresponds to. Only the items of a map list can be correlated. */
-export function oldItems(schema: Schema, old: Old | undefined): (item: unknown) => Old | undefined {
+export function oldItems(schema: CrdSchema, old: Old | undefined): (item: unknown) => Old | undefined {
   const list = old?.value
   if (!isArray(list) || schema['x-kubernetes-list-type'] !== 'map') return () => undefined
   const keys = schema['x-kubernetes-list-map-keys'] ?? []
@@ -185,7 +185,7 @@ export function oldField(old: Old | undefined, name: string): Old | undefined {
   return isObject(object) && Object.hasOwn(object, name) ? { value: object[name] } : undefined
 }
 
-function checkObject(object: JsonObject, schema: Schema, path: string, old: Old | undefined): Result {
+function checkObject(object: JsonObject, schema: CrdSchema, path: string, old: Old | undefined): Result {
   const { maxProperties, minProperties } = schema
   const names = Object.keys(object)
   if (minProperties !== undefined && names.length < minProperties)
@@ -219,7 +219,7 @@ function nearest(results: readonly Result[]): Result {
   return results.reduce((best, result) => (result.matches > best.matches ? result : best))
 }
 
-function checkJunctors(value: unknown, schema: Schema, path: string, old: Old | undefined): Result {
+function checkJunctors(value: unknown, schema: CrdSchema, path: string, old: Old | undefined): Result {
   const { allOf = [], anyOf = [], oneOf = [], not } = schema
   if (allOf.length + anyOf.length + oneOf.length === 0 && not === undefined) return fits()
   const problems: FieldError[] = []

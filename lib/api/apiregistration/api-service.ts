@@ -1,9 +1,9 @@
 /** APIService (apiregistration.k8s.io/v1): a group version served locally or by an extension API server. */
 import { validateServiceReference } from '../admissionregistration/client-validation.ts'
-import { allMetadata, type Column } from '../kind.ts'
+import { allMetadata, type TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import { findCondition } from '../meta/conditions.ts'
-import { checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { checkText, collect, type FieldErrors, requireText } from '../meta/field-checks.ts'
 import { type FieldError, forbiddenField, invalidValue } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -59,7 +59,7 @@ function availableText({ status }: APIService): string {
   return available.status === 'True' ? 'True' : `${available.status} (${available.reason ?? ''})`
 }
 
-const columns: readonly Column<APIService>[] = [
+const columns: readonly TableColumn<APIService>[] = [
   nameColumn(),
   column('Service', 'The Service that hosts the API.', ({ spec }) =>
     spec?.service === undefined ? 'Local' : `${spec.service.namespace ?? ''}/${spec.service.name ?? ''}`,
@@ -72,7 +72,7 @@ function serverProblems({
   service,
   caBundle,
   insecureSkipTLSVerify: isUnverified,
-}: APIServiceSpec): Problems {
+}: APIServiceSpec): FieldErrors {
   if (!service)
     return collect(
       caBundle !== undefined && forbiddenField('spec.caBundle', 'local APIServices may not have a caBundle'),

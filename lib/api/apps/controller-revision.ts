@@ -4,7 +4,7 @@
  * Source: kubernetes pkg/apis/apps/validation/validation.go (ValidateControllerRevision).
  */
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
-import { checkRange, type Problems } from '../meta/field-checks.ts'
+import { checkBounds, type FieldErrors } from '../meta/field-checks.ts'
 import { required } from '../meta/field-error.ts'
 import { withDefaults } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -12,9 +12,9 @@ import { controllerOf, parseApiVersion } from '../meta/owner.ts'
 import type { ControllerRevision } from '../types.ts'
 import { immutableProblems } from './workload-validation.ts'
 
-function validate(revision: ControllerRevision): Problems {
+function validate(revision: ControllerRevision): FieldErrors {
   const missing = revision.data === undefined ? [required('data', 'data is mandatory')] : []
-  return [...missing, ...checkRange('revision', revision.revision, 0)]
+  return [...missing, ...checkBounds('revision', revision.revision, 0)]
 }
 
 function controllerText(revision: ControllerRevision): string {

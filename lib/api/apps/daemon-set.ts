@@ -6,7 +6,7 @@
 import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
 import type { Features } from '../features.ts'
 import { ageColumn, column, formatLabels, nameColumn, workloadColumns } from '../meta/columns.ts'
-import { checkEnum, checkRange, collect, type Problems } from '../meta/field-checks.ts'
+import { checkEnum, checkBounds, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual, withDefaults, withFields, withValueAt } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -38,7 +38,7 @@ function setDefaults(daemonSet: DaemonSet): DaemonSet {
   })
 }
 
-function validateStrategy({ type = '', rollingUpdate = {} }: DaemonSetUpdateStrategy = {}): Problems {
+function validateStrategy({ type = '', rollingUpdate = {} }: DaemonSetUpdateStrategy = {}): FieldErrors {
   if (type !== 'RollingUpdate')
     return checkEnum('spec.updateStrategy.type', type, ['OnDelete', 'RollingUpdate'])
   const { maxUnavailable, maxSurge = 0 } = rollingUpdate
@@ -53,12 +53,12 @@ function validateStrategy({ type = '', rollingUpdate = {} }: DaemonSetUpdateStra
   )
 }
 
-function validate({ spec }: DaemonSet, features: Features): Problems {
+function validate({ spec }: DaemonSet, features: Features): FieldErrors {
   if (spec === undefined) return [required('spec.selector')]
   return collect(
     validateSelectorAndTemplate(spec, 'daemonset', features),
-    checkRange('spec.minReadySeconds', spec.minReadySeconds, 0),
-    checkRange('spec.revisionHistoryLimit', spec.revisionHistoryLimit, 0),
+    checkBounds('spec.minReadySeconds', spec.minReadySeconds, 0),
+    checkBounds('spec.revisionHistoryLimit', spec.revisionHistoryLimit, 0),
     validateStrategy(spec.updateStrategy),
   )
 }

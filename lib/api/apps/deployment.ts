@@ -7,7 +7,7 @@ import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
 import { hostnameWarnings } from '../core/pod-warnings.ts'
 import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
-import { checkEnum, checkRange, collect, type Problems } from '../meta/field-checks.ts'
+import { checkEnum, checkBounds, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind, replicaScale } from '../meta/kind-definition.ts'
@@ -43,7 +43,7 @@ function setDefaults(deployment: Deployment): Deployment {
   })
 }
 
-function validateStrategy({ type = '', rollingUpdate }: DeploymentStrategy = {}): Problems {
+function validateStrategy({ type = '', rollingUpdate }: DeploymentStrategy = {}): FieldErrors {
   const at = 'spec.strategy.rollingUpdate'
   if (type === 'Recreate' && rollingUpdate)
     return [forbiddenField(at, "may not be specified when strategy `type` is 'Recreate'")]
@@ -59,16 +59,16 @@ function validateStrategy({ type = '', rollingUpdate }: DeploymentStrategy = {})
   )
 }
 
-function validate({ spec }: Deployment, features: Features): Problems {
+function validate({ spec }: Deployment, features: Features): FieldErrors {
   if (spec === undefined) return [required('spec.selector')]
   const { progressDeadlineSeconds: deadline, minReadySeconds = 0 } = spec
   return collect(
-    checkRange('spec.replicas', spec.replicas, 0),
+    checkBounds('spec.replicas', spec.replicas, 0),
     validateSelectorAndTemplate(spec, 'deployment', features),
     validateStrategy(spec.strategy),
-    checkRange('spec.minReadySeconds', minReadySeconds, 0),
-    checkRange('spec.revisionHistoryLimit', spec.revisionHistoryLimit, 0),
-    checkRange('spec.progressDeadlineSeconds', deadline, 0),
+    checkBounds('spec.minReadySeconds', minReadySeconds, 0),
+    checkBounds('spec.revisionHistoryLimit', spec.revisionHistoryLimit, 0),
+    checkBounds('spec.progressDeadlineSeconds', deadline, 0),
     (deadline ?? Infinity) <= minReadySeconds &&
       invalidValue('spec.progressDeadlineSeconds', deadline, 'must be greater than minReadySeconds'),
   )

@@ -7,7 +7,7 @@ import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
 import { hostnameWarnings } from '../core/pod-warnings.ts'
 import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
-import { checkRange, type Problems } from '../meta/field-checks.ts'
+import { checkBounds, type FieldErrors } from '../meta/field-checks.ts'
 import { required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind, replicaScale } from '../meta/kind-definition.ts'
@@ -22,11 +22,11 @@ function setDefaults(replicaSet: ReplicaSet): ReplicaSet {
   })
 }
 
-function validate({ spec }: ReplicaSet, features: Features): Problems {
+function validate({ spec }: ReplicaSet, features: Features): FieldErrors {
   if (spec === undefined) return [required('spec.selector')]
   return [
-    ...checkRange('spec.replicas', spec.replicas, 0),
-    ...checkRange('spec.minReadySeconds', spec.minReadySeconds, 0),
+    ...checkBounds('spec.replicas', spec.replicas, 0),
+    ...checkBounds('spec.minReadySeconds', spec.minReadySeconds, 0),
     ...validateSelectorAndTemplate(spec, 'replicaset', features),
   ]
 }

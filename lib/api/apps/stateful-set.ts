@@ -9,7 +9,14 @@ import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
 import { fractionWarnings } from '../core/resource-validation.ts'
 import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
-import { checkEach, checkEnum, checkRange, checkText, collect, type Problems } from '../meta/field-checks.ts'
+import {
+  checkEach,
+  checkEnum,
+  checkBounds,
+  checkText,
+  collect,
+  type FieldErrors,
+} from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual, mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind, replicaScale } from '../meta/kind-definition.ts'
@@ -54,15 +61,15 @@ function setDefaults(statefulSet: StatefulSet): StatefulSet {
   })
 }
 
-function validateStrategy({ type = '', rollingUpdate }: StatefulSetUpdateStrategy = {}): Problems {
+function validateStrategy({ type = '', rollingUpdate }: StatefulSetUpdateStrategy = {}): FieldErrors {
   const at = 'spec.updateStrategy.rollingUpdate'
-  if (type === 'RollingUpdate') return checkRange(`${at}.partition`, rollingUpdate?.partition, 0)
+  if (type === 'RollingUpdate') return checkBounds(`${at}.partition`, rollingUpdate?.partition, 0)
   if (type === 'OnDelete' && rollingUpdate)
     return [invalidValue(at, rollingUpdate, "only allowed for updateStrategy 'RollingUpdate'")]
   return checkEnum('spec.updateStrategy.type', type, ['OnDelete', 'RollingUpdate'])
 }
 
-function validate({ spec }: StatefulSet, features: Features): Problems {
+function validate({ spec }: StatefulSet, features: Features): FieldErrors {
   if (spec === undefined) return [required('spec.selector')]
   const { whenDeleted = '', whenScaled = '' } = spec.persistentVolumeClaimRetentionPolicy ?? {}
   return collect(
@@ -71,9 +78,9 @@ function validate({ spec }: StatefulSet, features: Features): Problems {
     checkText('spec.serviceName', spec.serviceName || undefined, dns1123LabelProblems),
     checkEnum('spec.persistentVolumeClaimRetentionPolicy.whenDeleted', whenDeleted, retentionPolicies),
     checkEnum('spec.persistentVolumeClaimRetentionPolicy.whenScaled', whenScaled, retentionPolicies),
-    checkRange('spec.replicas', spec.replicas, 0),
-    checkRange('spec.minReadySeconds', spec.minReadySeconds, 0),
-    checkRange('spec.ordinals.start', spec.ordinals?.start, 0),
+    checkBounds('spec.replicas', spec.replicas, 0),
+    checkBounds('spec.minReadySeconds', spec.minReadySeconds, 0),
+    checkBounds('spec.ordinals.start', spec.ordinals?.start, 0),
     validateSelectorAndTemplate(spec, 'statefulset', features),
   )
 }
@@ -91,7 +98,7 @@ function withMutableFieldsOf(spec: StatefulSetSpec, other: StatefulSetSpec): Sta
   })
 }
 
-function validateUpdate(next: StatefulSet, previous: StatefulSet): Problems {
+function validateUpdate(next: StatefulSet, previous: StatefulSet): FieldErrors {
   if (next.spec === undefined || previous.spec === undefined) return []
   // Releases up to 0.2.0 stored claim templates with all the defaults of a claim, so apply those defaults to
   // both sides.

@@ -4,7 +4,7 @@
  * Source: kubernetes pkg/apis/apps/validation/validation.go.
  */
 import type { Features } from '../features.ts'
-import { checkRange, collect, type Problems } from '../meta/field-checks.ts'
+import { checkBounds, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
 import { parsePercent } from '../meta/int-or-string.ts'
 import { deepEqual } from '../meta/json.ts'
@@ -33,7 +33,11 @@ function withClaimVolumes({ template, volumeClaimTemplates }: Selecting): PodTem
 }
 
 /** Validates `spec.selector` and the template, and checks that they match. */
-export function validateSelectorAndTemplate(spec: Selecting, kindWord: string, features: Features): Problems {
+export function validateSelectorAndTemplate(
+  spec: Selecting,
+  kindWord: string,
+  features: Features,
+): FieldErrors {
   const { selector } = spec
   if (selector === undefined) return [required('spec.selector')]
   const problems = collect(
@@ -44,9 +48,9 @@ export function validateSelectorAndTemplate(spec: Selecting, kindWord: string, f
   return validateWorkloadTemplate(withClaimVolumes(spec), selector, 'spec.template', features)
 }
 
-export function countOrPercentProblems(value: number | string | undefined, field: string): Problems {
+export function countOrPercentProblems(value: number | string | undefined, field: string): FieldErrors {
   if (value === undefined) return []
-  if (typeof value === 'number') return checkRange(field, value, 0)
+  if (typeof value === 'number') return checkBounds(field, value, 0)
   if (parsePercent(value) !== undefined) return []
   return [
     invalidValue(
@@ -58,7 +62,7 @@ export function countOrPercentProblems(value: number | string | undefined, field
 }
 
 /** Validates a count, or a percentage of at most 100. */
-export function shareProblems(value: number | string | undefined, field: string): Problems {
+export function shareProblems(value: number | string | undefined, field: string): FieldErrors {
   const isAboveAll = typeof value === 'string' && (parsePercent(value) ?? 0) > 100
   return isAboveAll
     ? [invalidValue(field, value, 'must not be greater than 100%')]
@@ -70,6 +74,6 @@ export function isZeroCount(value: number | string | undefined): boolean {
   return value === 0 || (typeof value === 'string' && parsePercent(value) === 0)
 }
 
-export function immutableProblems(next: unknown, previous: unknown, field: string): Problems {
+export function immutableProblems(next: unknown, previous: unknown, field: string): FieldErrors {
   return deepEqual(next, previous) ? [] : [invalidValue(field, next ?? null, 'field is immutable')]
 }

@@ -4,14 +4,14 @@
  * Source: kubernetes pkg/apis/authorization/validation/validation.go.
  */
 import { isDefined } from '../../platform/narrowing.ts'
-import { collect, type Problems } from '../meta/field-checks.ts'
+import { collect, type FieldErrors } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
 import type { SubjectAccessReview } from '../types.ts'
 
 type Review = Pick<SubjectAccessReview, 'metadata' | 'spec'>
 
-export function validateSelfReview({ metadata, spec }: Review): Problems {
+export function validateSelfReview({ metadata, spec }: Review): FieldErrors {
   const { resourceAttributes: resource, nonResourceAttributes: other } = spec ?? {}
   const at = 'spec.resourceAttributes'
   return collect(
@@ -48,7 +48,7 @@ export function validateSelfReview({ metadata, spec }: Review): Problems {
   )
 }
 
-export function validateSubjectReview(review: Review): Problems {
+export function validateSubjectReview(review: Review): FieldErrors {
   const { user, groups } = review.spec ?? {}
   return collect(
     validateSelfReview(review),
@@ -56,7 +56,7 @@ export function validateSubjectReview(review: Review): Problems {
   )
 }
 
-export function validateLocalReview(review: Review): Problems {
+export function validateLocalReview(review: Review): FieldErrors {
   const { namespace = '' } = review.spec?.resourceAttributes ?? {}
   return collect(
     validateSubjectReview(review),

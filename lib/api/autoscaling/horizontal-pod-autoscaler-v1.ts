@@ -1,7 +1,7 @@
 /** HorizontalPodAutoscaler (autoscaling/v1): the legacy, CPU-only version. It is stored as v2. */
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn, unknownText, unset } from '../meta/columns.ts'
-import { checkRange, collect } from '../meta/field-checks.ts'
+import { checkBounds, collect } from '../meta/field-checks.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateCounts } from '../meta/status-validation.ts'
@@ -31,7 +31,7 @@ function targetsText({ spec, status }: Autoscaler): string {
   return `cpu: ${left}/${wanted === undefined ? unset : `${wanted}%`}`
 }
 
-const columns: readonly Column<Autoscaler>[] = [
+const columns: readonly TableColumn<Autoscaler>[] = [
   nameColumn(),
   column('Reference', 'The scale target.', ({ spec }) => scaleTargetText(spec?.scaleTargetRef)),
   column('Targets', 'Current and target CPU utilization.', targetsText),
@@ -59,7 +59,7 @@ export const autoscalingV1HorizontalPodAutoscalers = defineKind<Autoscaler>({
   validate: ({ spec }, features) =>
     collect(
       validateAutoscalerBounds(spec, features),
-      checkRange('spec.targetCPUUtilizationPercentage', spec?.targetCPUUtilizationPercentage, 1),
+      checkBounds('spec.targetCPUUtilizationPercentage', spec?.targetCPUUtilizationPercentage, 1),
     ),
   columns,
 })

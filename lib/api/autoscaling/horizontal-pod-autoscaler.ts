@@ -4,9 +4,9 @@
  * Source: kubernetes pkg/apis/autoscaling/{v2/defaults,validation/validation}.go, printers.go.
  */
 import type { Features } from '../features.ts'
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn, none, unknownText, unset } from '../meta/columns.ts'
-import { checkEach, checkRange, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { checkEach, checkBounds, collect, type FieldErrors, requireText } from '../meta/field-checks.ts'
 import { invalidValue } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -69,13 +69,13 @@ interface Bounds {
 }
 
 /** Validation shared by v1 and v2. */
-export function validateAutoscalerBounds(spec: Bounds | undefined, { minor }: Features): Problems {
+export function validateAutoscalerBounds(spec: Bounds | undefined, { minor }: Features): FieldErrors {
   const { minReplicas, maxReplicas = 0, scaleTargetRef } = spec ?? {}
   const { apiVersion = '', kind, name } = scaleTargetRef ?? {}
   // Of the core kinds, only ReplicationController can be scaled.
   const form = kind === 'ReplicationController' ? /^[^/]*\/?[^/]*$/ : /^[^/]+\/[^/]*$/
   return collect(
-    checkRange('spec.minReplicas', minReplicas, 1),
+    checkBounds('spec.minReplicas', minReplicas, 1),
     maxReplicas < 1 && invalidValue('spec.maxReplicas', maxReplicas, 'must be greater than 0'),
     maxReplicas < (minReplicas ?? maxReplicas) &&
       invalidValue('spec.maxReplicas', maxReplicas, 'must be greater than or equal to `minReplicas`'),
@@ -130,7 +130,7 @@ function targetsText({ spec, status }: HorizontalPodAutoscaler): string {
   return texts.length > 2 ? `${texts.slice(0, 2).join(', ')} + ${texts.length - 2} more...` : texts.join(', ')
 }
 
-const columns: readonly Column<HorizontalPodAutoscaler>[] = [
+const columns: readonly TableColumn<HorizontalPodAutoscaler>[] = [
   nameColumn(),
   column('Reference', 'The scale target.', ({ spec }) => scaleTargetText(spec?.scaleTargetRef)),
   column('Targets', 'Current and target metric values.', targetsText),

@@ -7,17 +7,17 @@ import { resourceNameProblems } from '../core/resource-validation.ts'
 import {
   checkEach,
   checkEnum,
-  checkRange,
+  checkBounds,
   collect,
   forbidFields,
-  type Problems,
+  type FieldErrors,
   requireEnum,
   requireText,
 } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { dns1123LabelProblems, pathSegmentProblems } from '../meta/names.ts'
 import { tryParseQuantity } from '../meta/quantity.ts'
-import { referenceProblems } from '../networking/reference-validation.ts'
+import { typedReferenceProblems } from '../networking/reference-validation.ts'
 import type { HPAScalingRules, MetricSpec, MetricTarget } from '../types.ts'
 
 const sources = ['containerResource', 'external', 'object', 'pods', 'resource'] as const
@@ -35,7 +35,7 @@ const amounts: Readonly<Record<Source, readonly Amount[]>> = {
 
 const typeOf = (source: Source): string => source.charAt(0).toUpperCase() + source.slice(1)
 
-export function validateMetric(at: string, metric: MetricSpec): Problems {
+export function validateMetric(at: string, metric: MetricSpec): FieldErrors {
   const source = sources.find((name) => typeOf(name) === metric.type)
   if (!source) return requireEnum(`${at}.type`, metric.type, sources.map(typeOf))
   const field = `${at}.${source}`
@@ -53,15 +53,15 @@ export function validateMetric(at: string, metric: MetricSpec): Problems {
     resource && requireText(`${field}.name`, resource.name),
     containerResource && requireText(`${field}.name`, containerResource.name, resourceNameProblems),
     containerResource && requireText(`${field}.container`, containerResource.container, dns1123LabelProblems),
-    object && referenceProblems({ ...object.describedObject }, `${field}.describedObject`),
+    object && typedReferenceProblems({ ...object.describedObject }, `${field}.describedObject`),
     custom && requireText(`${field}.metric.name`, custom.metric?.name, pathSegmentProblems),
     targetProblems(`${field}.target`, source, metric[source].target),
   )
 }
 
-export function validateScalingRules(at: string, rules: HPAScalingRules | undefined): Problems {
+export function validateScalingRules(at: string, rules: HPAScalingRules | undefined): FieldErrors {
   return collect(
-    checkRange(`${at}.stabilizationWindowSeconds`, rules?.stabilizationWindowSeconds, 0, 3600),
+    checkBounds(`${at}.stabilizationWindowSeconds`, rules?.stabilizationWindowSeconds, 0, 3600),
     checkEnum(`${at}.selectPolicy`, rules?.selectPolicy, ['Disabled', 'Max', 'Min']),
     (tryParseQuantity(rules?.tolerance)?.nano ?? 0n) < 0n &&
       invalidValue(`${at}.tolerance`, rules?.tolerance, 'must be greater than or equal to 0'),
@@ -69,14 +69,14 @@ export function validateScalingRules(at: string, rules: HPAScalingRules | undefi
     checkEach(`${at}.policies`, rules?.policies, (field, { type, value, periodSeconds }) =>
       collect(
         requireEnum(`${field}.type`, type, ['Percent', 'Pods']),
-        checkRange(`${field}.value`, value ?? 0, 1),
-        checkRange(`${field}.periodSeconds`, periodSeconds ?? 0, 1, 1800),
+        checkBounds(`${field}.value`, value ?? 0, 1),
+        checkBounds(`${field}.periodSeconds`, periodSeconds ?? 0, 1, 1800),
       ),
     ),
   )
 }
 
-function targetProblems(at: string, source: Source, target: Partial<MetricTarget> = {}): Problems {
+function targetProblems(at: string, source: Source, target: Partial<MetricTarget> = {}): FieldErrors {
   const targetFields = amounts[source]
   const given = targetFields.filter((name) => target[name] !== undefined)
   return collect(

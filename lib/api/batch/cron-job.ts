@@ -8,11 +8,11 @@ import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn, none, workloadColumns } from '../meta/columns.ts'
 import {
   checkEnum,
-  checkRange,
+  checkBounds,
   checkText,
   collect,
   forbidFields,
-  type Problems,
+  type FieldErrors,
   requireText,
 } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
@@ -61,16 +61,16 @@ function zoneProblems(zone: string): readonly string[] {
   return isIanaName(zone) ? [] : [`unknown time zone ${zone}`]
 }
 
-function validate({ spec, metadata: { name = '' } }: CronJob, features: Features): Problems {
+function validate({ spec, metadata: { name = '' } }: CronJob, features: Features): FieldErrors {
   if (spec === undefined) return [required('spec.schedule')]
   const at = 'spec.jobTemplate.spec'
   const jobSpec = spec.jobTemplate?.spec
   return collect(
     requireText('spec.schedule', spec.schedule, scheduleProblems),
     checkText('spec.timeZone', spec.timeZone, zoneProblems),
-    checkRange('spec.startingDeadlineSeconds', spec.startingDeadlineSeconds, 0),
-    checkRange('spec.successfulJobsHistoryLimit', spec.successfulJobsHistoryLimit, 0),
-    checkRange('spec.failedJobsHistoryLimit', spec.failedJobsHistoryLimit, 0),
+    checkBounds('spec.startingDeadlineSeconds', spec.startingDeadlineSeconds, 0),
+    checkBounds('spec.successfulJobsHistoryLimit', spec.successfulJobsHistoryLimit, 0),
+    checkBounds('spec.failedJobsHistoryLimit', spec.failedJobsHistoryLimit, 0),
     checkEnum('spec.concurrencyPolicy', spec.concurrencyPolicy ?? '', ['Allow', 'Forbid', 'Replace']),
     jobSpec ? validateJobSpec(jobSpec, at, features) : required(at),
     forbidFields(

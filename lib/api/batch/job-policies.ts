@@ -7,10 +7,10 @@ import {
   checkCount,
   checkEach,
   checkEnum,
-  checkRange,
+  checkBounds,
   checkText,
   collect,
-  type Problems,
+  type FieldErrors,
 } from '../meta/field-checks.ts'
 import { invalidValue, required, tooMany } from '../meta/field-error.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
@@ -24,16 +24,16 @@ const indexesMax = 100_000
 const largeJobIndexesMax = 10_000
 const actions = ['Count', 'FailIndex', 'FailJob', 'Ignore']
 
-export function policyProblems(spec: JobSpec, field: string): Problems {
+export function policyProblems(spec: JobSpec, field: string): FieldErrors {
   return collect(
-    checkRange(`${field}.maxFailedIndexes`, spec.maxFailedIndexes, 0),
+    checkBounds(`${field}.maxFailedIndexes`, spec.maxFailedIndexes, 0),
     indexLimitProblems(spec, field),
     failurePolicyProblems(spec, field),
     successPolicyProblems(spec, `${field}.successPolicy`),
   )
 }
 
-function indexLimitProblems(spec: JobSpec, at: string): Problems {
+function indexLimitProblems(spec: JobSpec, at: string): FieldErrors {
   const { completions = 0, parallelism = 0, backoffLimitPerIndex, maxFailedIndexes } = spec
   if (spec.completionMode !== 'Indexed')
     return Object.entries({ backoffLimitPerIndex, maxFailedIndexes })
@@ -64,7 +64,7 @@ function indexLimitProblems(spec: JobSpec, at: string): Problems {
   )
 }
 
-function failurePolicyProblems(spec: JobSpec, field: string): Problems {
+function failurePolicyProblems(spec: JobSpec, field: string): FieldErrors {
   if (spec.podFailurePolicy === undefined) return []
   const { rules } = spec.podFailurePolicy
   const restartPolicy = spec.template?.spec?.restartPolicy ?? ''
@@ -76,7 +76,7 @@ function failurePolicyProblems(spec: JobSpec, field: string): Problems {
   )
 }
 
-function failureRuleProblems(rule: PodFailurePolicyRule, at: string, spec: JobSpec): Problems {
+function failureRuleProblems(rule: PodFailurePolicyRule, at: string, spec: JobSpec): FieldErrors {
   const { action, onExitCodes, onPodConditions = [] } = rule
   return collect(
     action
@@ -103,7 +103,7 @@ function exitCodeProblems(
   codes: Partial<NonNullable<PodFailurePolicyRule['onExitCodes']>>,
   at: string,
   { template }: JobSpec,
-): Problems {
+): FieldErrors {
   // The decoder drops empty lists.
   const { operator = '', containerName, values = [] } = codes
   const containers = [...(template?.spec?.containers ?? []), ...(template?.spec?.initContainers ?? [])]
@@ -125,7 +125,7 @@ function exitCodeProblems(
   )
 }
 
-function successPolicyProblems(spec: JobSpec, field: string): Problems {
+function successPolicyProblems(spec: JobSpec, field: string): FieldErrors {
   const { successPolicy: policy, completions = 0 } = spec
   if (policy === undefined) return []
   const rules = policy.rules ?? []
@@ -139,7 +139,7 @@ function successPolicyProblems(spec: JobSpec, field: string): Problems {
   return rules.flatMap((rule, index) => successRuleProblems(rule, `${field}.rules[${index}]`, completions))
 }
 
-function successRuleProblems(rule: SuccessPolicyRule, at: string, completions: number): Problems {
+function successRuleProblems(rule: SuccessPolicyRule, at: string, completions: number): FieldErrors {
   const { succeededCount, succeededIndexes } = rule
   if (succeededCount === undefined && succeededIndexes === undefined)
     return [required(at, 'at least one of succeededCount or succeededIndexes must be specified')]
@@ -151,7 +151,7 @@ function successRuleProblems(rule: SuccessPolicyRule, at: string, completions: n
   const malformed = 'error parsing succeededIndexes: must be ascending indexes or ranges below completions'
   const tooLarge = `must be less than or equal to ${total} (the number of ${what})`
   return collect(
-    checkRange(`${at}.succeededCount`, succeededCount, 0),
+    checkBounds(`${at}.succeededCount`, succeededCount, 0),
     total === undefined
       ? invalidValue(`${at}.succeededIndexes`, succeededIndexes, malformed)
       : (succeededCount ?? 0) > total && invalidValue(`${at}.succeededCount`, succeededCount, tooLarge),

@@ -9,10 +9,10 @@ import type { Features } from '../features.ts'
 import {
   checkEnum,
   checkLength,
-  checkRange,
+  checkBounds,
   checkText,
   collect,
-  type Problems,
+  type FieldErrors,
 } from '../meta/field-checks.ts'
 import { required } from '../meta/field-error.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
@@ -64,10 +64,10 @@ function setPolicyDefaults(policy: PodFailurePolicy): PodFailurePolicy {
   return withFields(policy, { rules: rules ?? [] })
 }
 
-export function validateJobSpec(spec: JobSpec, at: string, features: Features): Problems {
+export function validateJobSpec(spec: JobSpec, at: string, features: Features): FieldErrors {
   const { completionMode, podReplacementPolicy, managedBy, template } = spec
   return collect(
-    counts.flatMap((name) => checkRange(`${at}.${name}`, spec[name], 0)),
+    counts.flatMap((name) => checkBounds(`${at}.${name}`, spec[name], 0)),
     validatePodTemplate(template, `${at}.template`, features),
     checkEnum(`${at}.completionMode`, completionMode, ['Indexed', 'NonIndexed']),
     completionMode === 'Indexed' &&

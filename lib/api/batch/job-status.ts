@@ -5,7 +5,7 @@
  * Source: kubernetes pkg/apis/batch/validation/validation.go; KEP-4368.
  */
 import { isConditionTrue } from '../meta/conditions.ts'
-import { checkEach, checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { checkEach, checkText, collect, type FieldErrors, requireText } from '../meta/field-checks.ts'
 import { duplicate, type FieldError, invalidValue, required } from '../meta/field-error.ts'
 import { validateCounts } from '../meta/status-validation.ts'
 import type { Job, JobSpec, JobStatus } from '../types.ts'
@@ -16,11 +16,11 @@ const countProblems = validateCounts({
   parts: { active: ['ready'] },
 })
 
-export function validateJobStatus(job: Job, previous: Job): Problems {
+export function validateJobStatus(job: Job, previous: Job): FieldErrors {
   const { spec, status = {} } = job
   const { succeeded = [], failed = [] } = status.uncountedTerminatedPods ?? {}
   const seen = new Set<string>()
-  const uidProblems = (at: string, uid: string): Problems => {
+  const uidProblems = (at: string, uid: string): FieldErrors => {
     const problems = seen.has(uid) ? [duplicate(at, uid)] : requireText(at, uid)
     seen.add(uid)
     return problems
@@ -50,7 +50,7 @@ export function validateJobStatus(job: Job, previous: Job): Problems {
   )
 }
 
-function timeChangeProblems({ spec, status }: Job, { status: before }: Job): Problems {
+function timeChangeProblems({ spec, status }: Job, { status: before }: Job): FieldErrors {
   const isChanged = (field: 'startTime' | 'completionTime') =>
     before?.[field] !== undefined && before[field] !== status?.[field]
   const isSuspended = spec?.suspend || isConditionTrue(before?.conditions, 'Suspended')
@@ -67,7 +67,7 @@ function timeChangeProblems({ spec, status }: Job, { status: before }: Job): Pro
   )
 }
 
-function endProblems({ spec, status = {} }: Job): Problems {
+function endProblems({ spec, status = {} }: Job): FieldErrors {
   const {
     startTime,
     completionTime,
@@ -121,7 +121,7 @@ function endProblems({ spec, status = {} }: Job): Problems {
 function indexProblems(
   { completionMode, completions = 0, backoffLimitPerIndex }: JobSpec,
   { completedIndexes = '', failedIndexes }: JobStatus,
-): Problems {
+): FieldErrors {
   if (completedIndexes && completionMode !== 'Indexed')
     return [
       invalidValue(

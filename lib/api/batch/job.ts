@@ -8,14 +8,14 @@ import { hostnameWarnings } from '../core/pod-warnings.ts'
 import type { Features } from '../features.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
 import { isConditionTrue } from '../meta/conditions.ts'
-import { collect, type Problems } from '../meta/field-checks.ts'
+import { collect, type FieldErrors } from '../meta/field-checks.ts'
 import { type FieldError, invalidValue, required } from '../meta/field-error.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
 import { dns1123LabelProblems } from '../meta/names.ts'
 import { matchesLabels, tryLabelSelectorFrom } from '../meta/selector.ts'
-import { humanDuration, parseTime } from '../meta/time.ts'
+import { humanDuration, parseApiTime } from '../meta/time.ts'
 import type { Job, JobSpec, PodTemplateSpec } from '../types.ts'
 import { setJobSpecDefaults, validateJobSpec } from './job-spec.ts'
 import { validateJobStatus } from './job-status.ts'
@@ -171,11 +171,11 @@ function completionsText({ spec, status }: Job): string {
 }
 
 function durationText({ status }: Job, nowMs: number): string {
-  const start = parseTime(status?.startTime)
-  return start === undefined ? '' : humanDuration((parseTime(status?.completionTime) ?? nowMs) - start)
+  const start = parseApiTime(status?.startTime)
+  return start === undefined ? '' : humanDuration((parseApiTime(status?.completionTime) ?? nowMs) - start)
 }
 
-function validateCreate({ metadata, spec }: Job): Problems {
+function validateCreate({ metadata, spec }: Job): FieldErrors {
   const lastHostname = `${metadata.name}-${(spec?.completions ?? 0) - 1}`
   return collect(
     spec?.completionMode === 'Indexed' &&

@@ -10,7 +10,7 @@
  * Source: cel-go checker/checker.go and checker/errors.go.
  */
 import type { Issue } from './errors.ts'
-import type { Expression, Item, LiteralValue, Loop } from './expression.ts'
+import type { Expression, ExpressionItem, LiteralValue, Loop } from './expression.ts'
 import type { FunctionTable, Overload } from './function-table.ts'
 import { withoutPathNames } from './schema-type.ts'
 import * as types from './types.ts'
@@ -18,7 +18,7 @@ import type { Bindings, CelType, ObjectType } from './types.ts'
 import { Uint } from './values.ts'
 
 /** Declared variables by name. */
-export type Scope = (name: string) => CelType | undefined
+export type DeclaredVariables = (name: string) => CelType | undefined
 
 /** Resolves the type name of a message literal, such as `Object.spec{…}`. */
 export type MessageTypes = (name: string) => ObjectType | undefined
@@ -37,7 +37,7 @@ function literalType(value: LiteralValue): CelType {
   return typeof value === 'string' ? string : bool
 }
 
-function withVariable(scope: Scope, name: string, type: CelType): Scope {
+function withVariable(scope: DeclaredVariables, name: string, type: CelType): DeclaredVariables {
   return (wanted) => (wanted === name ? type : scope(wanted))
 }
 
@@ -163,7 +163,7 @@ class Checker {
     return this.#fail(expression, `found no matching overload for '${name}' applied to '(${list})'`)
   }
 
-  check(expression: Expression, scope: Scope): CelType {
+  check(expression: Expression, scope: DeclaredVariables): CelType {
     if (this.#depth === depthMax) return this.#fail(expression, 'max recursion depth exceeded')
     this.#depth += 1
     const inferred = this.#infer(expression, scope)
@@ -173,7 +173,7 @@ class Checker {
     return type
   }
 
-  #infer(expression: Expression, scope: Scope): CelType {
+  #infer(expression: Expression, scope: DeclaredVariables): CelType {
     switch (expression.node) {
       case 'literal':
         return literalType(expression.value)
@@ -211,13 +211,13 @@ class Checker {
     }
   }
 
-  #logical(expression: Expression & { readonly node: 'logical' }, scope: Scope): CelType {
+  #logical(expression: Expression & { readonly node: 'logical' }, scope: DeclaredVariables): CelType {
     const sides = [this.check(expression.left, scope), this.check(expression.right, scope)]
     if (sides.every((side) => types.isAssignable(bool, side, new Map()))) return bool
     return this.#noOverload(expression, `_${expression.operator}_`, sides)
   }
 
-  #compound(expression: Expression, scope: Scope): CelType {
+  #compound(expression: Expression, scope: DeclaredVariables): CelType {
     switch (expression.node) {
       case 'conditional':
         return this.#conditional(expression, scope)
@@ -309,7 +309,7 @@ class Checker {
     return this.#noOverload(expression, operator === '!' ? '!_' : '-_', [operand])
   }
 
-  #conditional(expression: Expression & { readonly node: 'conditional' }, scope: Scope): CelType {
+  #conditional(expression: Expression & { readonly node: 'conditional' }, scope: DeclaredVariables): CelType {
     const { condition, whenTrue, whenFalse } = expression
     const parts = [condition, whenTrue, whenFalse].map((each) => this.check(each, scope))
     const [test = dyn, left = dyn, right = dyn] = parts
@@ -318,7 +318,7 @@ class Checker {
   }
 
   /** The type of a list item, map entry or field. Optional entries are unwrapped. */
-  #item({ value, isOptional }: Item, scope: Scope): CelType {
+  #item({ value, isOptional }: ExpressionItem, scope: DeclaredVariables): CelType {
     const type = this.check(value, scope)
     if (!isOptional || type.kind === 'dyn') return type
     if (type.kind === 'optional') return type.value
@@ -328,7 +328,7 @@ class Checker {
 
   #message(
     { type: name, fields, position }: Expression & { readonly node: 'message' },
-    scope: Scope,
+    scope: DeclaredVariables,
   ): CelType {
     const type = this.#messageType(name)
     if (type === undefined) {
@@ -350,7 +350,7 @@ class Checker {
   }
 
   /** The type that all items of a literal share. In a call of `format` they may differ: `['a', 1]`. */
-  #common(items: readonly Item[], scope: Scope): CelType {
+  #common(items: readonly ExpressionItem[], scope: DeclaredVariables): CelType {
     let common: CelType | undefined
     for (const item of items) {
       const type = this.#item(item, scope)
@@ -391,7 +391,7 @@ class Checker {
     )
   }
 
-  #loopScope(loop: Loop & Expression, range: CelType, scope: Scope): Scope {
+  #loopScope(loop: Loop & Expression, range: CelType, scope: DeclaredVariables): DeclaredVariables {
     const [first = '', second] = loop.variables
     const [key, value] = this.#rangeTypes(loop, range)
     if (second === undefined) return withVariable(scope, first, range.kind === 'list' ? value : key)
@@ -417,7 +417,7 @@ class Checker {
     }
   }
 
-  #loop(loop: Loop & Expression, outer: Scope): CelType {
+  #loop(loop: Loop & Expression, outer: DeclaredVariables): CelType {
     const range = this.check(loop.range, outer)
     const scope = this.#loopScope(loop, range, outer)
     if (loop.filter !== undefined) this.#expectBool(loop.filter, scope)
@@ -442,7 +442,7 @@ class Checker {
     }
   }
 
-  #expectBool(expression: Expression, scope: Scope): void {
+  #expectBool(expression: Expression, scope: DeclaredVariables): void {
     const type = this.check(expression, scope)
     if (types.isAssignable(bool, type, new Map())) return
     this.#fail(expression, `expected type 'bool' but found '${types.typeName(type)}'`)
@@ -455,7 +455,7 @@ class Checker {
 
 export interface CheckRequest {
   readonly expression: Expression
-  readonly scope: Scope
+  readonly scope: DeclaredVariables
   readonly functions: FunctionTable
   readonly messageType: MessageTypes
   readonly isExact: boolean

@@ -18,8 +18,8 @@ import {
   times,
   unknownSize,
 } from './call-estimate.ts'
-import type { Entry, Expression, Item, Loop, LoopKind } from './expression.ts'
-import { listCost, mapCost, messageCost, sizeOf } from './runtime-cost.ts'
+import type { MapEntry, Expression, ExpressionItem, Loop, LoopKind } from './expression.ts'
+import { listCost, mapCost, messageCost, celSizeOf } from './runtime-cost.ts'
 import { type CelType, dyn } from './types.ts'
 import { ValuePath } from './value-path.ts'
 
@@ -94,7 +94,7 @@ class Estimator {
   #find(expression: Expression): Finding {
     switch (expression.node) {
       case 'literal':
-        return { cost: 0, size: exactly(sizeOf(expression.value)) }
+        return { cost: 0, size: exactly(celSizeOf(expression.value)) }
       case 'name':
         return {
           cost: 1,
@@ -239,7 +239,7 @@ class Estimator {
     return estimates.length === 0 ? exactly(0) : union(estimates.map((estimate) => this.#size(estimate)))
   }
 
-  #list(items: readonly Item[]): Finding {
+  #list(items: readonly ExpressionItem[]): Finding {
     const values = items.map(({ value }) => this.#sized(value))
     return {
       cost: listCost + totalOf(values),
@@ -248,7 +248,7 @@ class Estimator {
     }
   }
 
-  #map(entries: readonly Entry[]): Finding {
+  #map(entries: readonly MapEntry[]): Finding {
     const keys: Estimate[] = []
     const values: Estimate[] = []
     for (const entry of entries) {

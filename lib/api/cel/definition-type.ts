@@ -5,7 +5,7 @@
  * (`metadata.__namespace__`), as in CRD rules. Types with several representations (quantities, times,
  * IntOrString) are `dyn`, to avoid false warnings.
  */
-import { definitionOf } from '../meta/schema.ts'
+import { schemaDefinitionOf } from '../meta/schema.ts'
 import type { Definition, TypeSchema } from '../meta/schema.ts'
 import { escapeField } from './schema-type.ts'
 import * as types from './types.ts'
@@ -30,7 +30,7 @@ function typeOf(schema: TypeSchema, known: Known): CelType {
     case 'map':
       return types.mapOf(types.string, typeOf(schema.value, known))
     case 'struct':
-      return structType(definitionOf(schema.name), known)
+      return structType(schemaDefinitionOf(schema.name), known)
     default:
       return types.dyn
   }
@@ -53,5 +53,5 @@ function structType(definition: Definition, known: Known): CelType {
 
 /** Returns the type for a definition name such as `io.k8s.api.apps.v1.Deployment`. */
 export function definitionType(name: string): CelType {
-  return structType(definitionOf(name), new Map())
+  return structType(schemaDefinitionOf(name), new Map())
 }

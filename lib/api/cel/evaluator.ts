@@ -11,7 +11,7 @@
  */
 import type { CheckedExpression } from './checker.ts'
 import { CelError, noSuchOverload } from './errors.ts'
-import type { Entry, Expression, Field, Item, Loop } from './expression.ts'
+import type { MapEntry, Expression, MessageField, ExpressionItem, Loop } from './expression.ts'
 import { isOfType } from './function-table.ts'
 import type { Overload } from './function-table.ts'
 import { applyOperator, checkedDuration, checkedInt, displayValue, sortedBy } from './operations.ts'
@@ -303,7 +303,7 @@ export class Evaluator {
   }
 
   /** Evaluates a list item, map entry or field. Returns undefined for an empty optional entry. */
-  #item({ value: expression, isOptional }: Item, variables: Variables): CelValue | undefined {
+  #item({ value: expression, isOptional }: ExpressionItem, variables: Variables): CelValue | undefined {
     const value = this.run(expression, variables)
     if (!isOptional) return value
     if (!(value instanceof Optional)) {
@@ -312,13 +312,13 @@ export class Evaluator {
     return value.value
   }
 
-  #list(items: readonly Item[], variables: Variables): CelList {
+  #list(items: readonly ExpressionItem[], variables: Variables): CelList {
     this.#meter.charge(listCost)
     const values = items.map((item) => this.#item(item, variables))
     return CelList.of(values.filter((value) => value !== undefined))
   }
 
-  #message(fields: readonly Field[], variables: Variables): CelMap {
+  #message(fields: readonly MessageField[], variables: Variables): CelMap {
     this.#meter.charge(messageCost)
     const values = new Map<MapKey, CelValue>()
     for (const field of fields) {
@@ -329,7 +329,7 @@ export class Evaluator {
   }
 
   /** If a key is repeated, its last value counts. */
-  #map(entries: readonly Entry[], variables: Variables): CelMap {
+  #map(entries: readonly MapEntry[], variables: Variables): CelMap {
     this.#meter.charge(mapCost)
     const values = new Map<MapKey, CelValue>()
     const keys = new Map<MapKey, CelValue>()

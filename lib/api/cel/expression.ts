@@ -30,20 +30,20 @@ export interface Loop {
 }
 
 /** `isOptional` marks `[?x]`, `{?k: x}` and `T{?f: x}`, which are omitted if `x` is an empty optional. */
-export interface Item {
+export interface ExpressionItem {
   readonly value: Expression
   readonly isOptional: boolean
 }
 
-export interface Entry extends Item {
+export interface MapEntry extends ExpressionItem {
   readonly key: Expression
 }
 
-export interface Field extends Item {
+export interface MessageField extends ExpressionItem {
   readonly name: string
 }
 
-export type Node =
+export type ExpressionNode =
   | { readonly node: 'literal'; readonly value: LiteralValue }
   | { readonly node: 'name'; readonly name: string }
   | {
@@ -85,13 +85,13 @@ export type Node =
       readonly receiver: Expression
       readonly args: readonly Expression[]
     }
-  | { readonly node: 'list'; readonly items: readonly Item[] }
-  | { readonly node: 'map'; readonly entries: readonly Entry[] }
+  | { readonly node: 'list'; readonly items: readonly ExpressionItem[] }
+  | { readonly node: 'map'; readonly entries: readonly MapEntry[] }
   | {
       /** `Object.spec{replicas: 3}` */
       readonly node: 'message'
       readonly type: string
-      readonly fields: readonly Field[]
+      readonly fields: readonly MessageField[]
     }
   | Loop
   | {
@@ -109,4 +109,4 @@ export type Node =
       readonly isFlat: boolean
     }
 
-export type Expression = Node & { readonly position: number }
+export type Expression = ExpressionNode & { readonly position: number }

@@ -6,7 +6,7 @@
 import type { CheckedExpression } from './checker.ts'
 import type { Expression } from './expression.ts'
 import { globalFunction, memberFunction, type Overload } from './function-table.ts'
-import { listOf, textOf, traversalCost } from './library/arguments.ts'
+import { listArgument, textArgument, traversalCost } from './library/arguments.ts'
 import { formatTemplate } from './library/formatting.ts'
 import { templateProblem } from './portability.ts'
 import { Duration, parseSchemaTimestamp } from './time.ts'
@@ -14,7 +14,7 @@ import { Duration, parseSchemaTimestamp } from './time.ts'
 const coercingFormat = memberFunction('format', {
   parameters: 'string, list(dyn)',
   result: 'string',
-  run: (template, args) => formatTemplate(textOf(template), listOf(args), { isCoercing: true }),
+  run: (template, args) => formatTemplate(textArgument(template), listArgument(args), { isCoercing: true }),
   cost: traversalCost(),
 })
 

@@ -4,7 +4,7 @@
  * Source: cel-spec langdef.md (macros); cel-go ext/comprehensions.go (loops with two variables),
  * ext/bindings.go, ext/lists.go.
  */
-import type { Expression, LoopKind, Node } from './expression.ts'
+import type { Expression, LoopKind, ExpressionNode } from './expression.ts'
 import { SyntaxIssue } from './tokens.ts'
 
 const loopNames: ReadonlyMap<string, LoopKind> = new Map([
@@ -47,7 +47,10 @@ export interface MethodCall {
   readonly position: number
 }
 
-function expandLoop(kind: LoopKind, { name, receiver, args, position }: MethodCall): Node | undefined {
+function expandLoop(
+  kind: LoopKind,
+  { name, receiver, args, position }: MethodCall,
+): ExpressionNode | undefined {
   const shape = loopShape(kind, args.length)
   const body = args.at(-1)
   if (shape === undefined || body === undefined) return undefined
@@ -63,7 +66,7 @@ function expandLoop(kind: LoopKind, { name, receiver, args, position }: MethodCa
  * Expands `receiver.name(…)` if it is a macro.
  * @throws SyntaxIssue if a variable is not a simple name
  */
-export function expandMethod(call: MethodCall): Node | undefined {
+export function expandMethod(call: MethodCall): ExpressionNode | undefined {
   const { name, receiver, args, position } = call
   const kind = loopNames.get(name)
   if (kind !== undefined) return expandLoop(kind, call)
@@ -85,7 +88,11 @@ export function expandMethod(call: MethodCall): Node | undefined {
 }
 
 /** Expands `name(…)` if it is a macro. @throws SyntaxIssue */
-export function expandCall(name: string, args: readonly Expression[], position: number): Node | undefined {
+export function expandCall(
+  name: string,
+  args: readonly Expression[],
+  position: number,
+): ExpressionNode | undefined {
   const [first] = args
   if (name !== 'has' || args.length !== 1 || first === undefined) return undefined
   if (first.node !== 'select') throw new SyntaxIssue('invalid argument to has() macro', position)

@@ -162,7 +162,7 @@ function compareTexts(a: string, b: string): number {
  * Returns a negative, zero or positive number.
  * @throws CelError if the values are not comparable
  */
-export function compare(a: CelValue, b: CelValue): number {
+export function compareCelValues(a: CelValue, b: CelValue): number {
   const numbers = asComparable(a, b)
   if (numbers !== undefined) {
     const [left, right] = numbers
@@ -177,10 +177,10 @@ export function compare(a: CelValue, b: CelValue): number {
   throw noSuchOverload()
 }
 
-/** Like `compare`, but returns 0 for values that have no order, as the functions on lists do. */
+/** Like `compareCelValues`, but returns 0 for values that have no order, as the functions on lists do. */
 export function compareLoosely(a: CelValue, b: CelValue): number {
   try {
-    return compare(a, b)
+    return compareCelValues(a, b)
   } catch (error) {
     if (error instanceof CelError) return 0
     throw error
@@ -216,13 +216,13 @@ export function applyOperator(operator: string, left: CelValue, right: CelValue)
     case 'in':
       return isIn(left, right)
     case '<':
-      return compare(left, right) < 0
+      return compareCelValues(left, right) < 0
     case '<=':
-      return compare(left, right) <= 0
+      return compareCelValues(left, right) <= 0
     case '>':
-      return compare(left, right) > 0
+      return compareCelValues(left, right) > 0
     case '>=':
-      return compare(left, right) >= 0
+      return compareCelValues(left, right) >= 0
     default:
       return calculate(operator, left, right)
   }

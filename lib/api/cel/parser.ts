@@ -8,7 +8,7 @@
  * Source: cel-spec langdef.md; cel-go parser/gen/CEL.g4 and parser/parser.go (limits, positions, messages).
  */
 import { CompileError } from './errors.ts'
-import type { Entry, Expression, Field, Item } from './expression.ts'
+import type { MapEntry, Expression, MessageField, ExpressionItem } from './expression.ts'
 import { expandCall, expandMethod } from './macros.ts'
 import { SyntaxIssue, type Token, tokensOf } from './tokens.ts'
 
@@ -215,19 +215,19 @@ class Parser {
     return this.#list(')', () => this.expression())
   }
 
-  #item(): Item {
+  #item(): ExpressionItem {
     const isOptional = this.#accept('?') !== undefined
     return { isOptional, value: this.expression() }
   }
 
-  #entry(): Entry {
+  #entry(): MapEntry {
     const isOptional = this.#accept('?') !== undefined
     const key = this.expression()
     this.#expect(':')
     return { isOptional, key, value: this.expression() }
   }
 
-  #field(): Field {
+  #field(): MessageField {
     const isOptional = this.#accept('?') !== undefined
     const name = this.#name().text
     this.#expect(':')

@@ -3,13 +3,13 @@ import t from 'tap'
 import { mutatingAdmissionPolicies } from '../admissionregistration/mutating-admission-policy.ts'
 import { validateMatchConditions } from '../admissionregistration/expressions.ts'
 import { schemaProblems } from '../apiextensions/schema-validation.ts'
-import { type Features, type KubernetesVersion, resolveFeatures } from '../features.ts'
-import type { Problems } from '../meta/field-checks.ts'
+import { type Features, type SupportedVersion, resolveFeatures } from '../features.ts'
+import type { FieldErrors } from '../meta/field-checks.ts'
 import { selectorProblems } from '../resource/device-selector.ts'
 import { compile } from './program.ts'
 
 const places = {
-  rule(rule: string, features: Features): Problems {
+  rule(rule: string, features: Features): FieldErrors {
     const steps = schemaProblems(
       { type: 'object', 'x-kubernetes-validations': [{ rule }] },
       's',
@@ -25,7 +25,7 @@ const places = {
     validateMatchConditions([{ name: 'a', expression }], 'c', features),
   selector: (expression: string, features: Features) =>
     selectorProblems('s', [{ cel: { expression } }], features),
-  mutation(value: string, features: Features): Problems {
+  mutation(value: string, features: Features): FieldErrors {
     const jsonPatch = { expression: `[JSONPatch{op: 'add', path: '/a', value: ${value}}]` }
     const spec = { mutations: [{ patchType: 'JSONPatch' as const, jsonPatch }] }
     const policy = {
@@ -41,7 +41,7 @@ const places = {
 }
 
 const everywhere = Object.keys(places)
-const cases: readonly (readonly [string, KubernetesVersion, readonly string[]])[] = [
+const cases: readonly (readonly [string, SupportedVersion, readonly string[]])[] = [
   ["'ab'.reverse() == 'ba'", '1.36', []],
   ['[1, 2].reverse() == [2, 1]', '1.34', []],
   ['[1, 2].reverse() == [2, 1]', '1.35', everywhere],

@@ -31,7 +31,7 @@ export interface PortabilityProblem {
   readonly isTolerable: boolean
 }
 
-export interface Program {
+export interface CelProgram {
   readonly text: string
   readonly type: CelType
   /** The worst-case cost, given the bounds of the variable. */
@@ -101,7 +101,7 @@ function untypedResultProblem(
  * Parses and type-checks an expression.
  * @throws CompileError on a syntax error, a type error or a disallowed result type
  */
-export function compile(text: string, options: CompileOptions): Program {
+export function compile(text: string, options: CompileOptions): CelProgram {
   const functions = kubernetesFunctions()
   const expression = parseExpression(text, {
     isFunction: (name) => functions.overloads(name, false).length > 0,

@@ -62,14 +62,14 @@ export function codePointCount(text: string): number {
 }
 
 /** The length of a string, list, map or address, and 1 for other values. */
-export function sizeOf(value: CelValue | undefined): number {
+export function celSizeOf(value: CelValue | undefined): number {
   if (typeof value === 'string') return codePointCount(value)
   if (value instanceof Uint8Array) return value.length
   return value instanceof CelList || value instanceof CelMap || value instanceof Opaque ? value.size : 1
 }
 
 function contentSize(value: CelValue): number {
-  return value instanceof Optional && value.value !== undefined ? contentSize(value.value) : sizeOf(value)
+  return value instanceof Optional && value.value !== undefined ? contentSize(value.value) : celSizeOf(value)
 }
 
 const isText = ({ kind }: CelType): boolean => kind === 'string' || kind === 'bytes'
@@ -91,5 +91,5 @@ export function operatorCost(
 /** The items that an operator compares or copies, whatever its cost. */
 export function operatorWork(operator: string, left: CelValue, right: CelValue): number {
   if (operator === 'in') return right instanceof CelList ? right.size : 0
-  return operator === '+' && typeof left !== 'bigint' ? sizeOf(left) + sizeOf(right) : 0
+  return operator === '+' && typeof left !== 'bigint' ? celSizeOf(left) + celSizeOf(right) : 0
 }

@@ -3,7 +3,7 @@
  *
  * Source: k8s.io/apiserver pkg/cel/common/schemas.go, pkg/cel/limits.go.
  */
-import { isIntOrString, ownProperty, type Schema, valueSchema } from '../apiextensions/json-schema.ts'
+import { isIntOrString, ownProperty, type CrdSchema, valueSchema } from '../apiextensions/json-schema.ts'
 import type { Features } from '../features.ts'
 import type { SizeLimits } from './cost-estimate.ts'
 import { escapeField, schemaType } from './schema-type.ts'
@@ -19,8 +19,8 @@ const formatBytes: ReadonlyMap<unknown, readonly [min: number, max: number]> = n
   ['date-time', [21, 32]],
 ])
 
-const anyText: Schema = { type: 'string' }
-const resourceProperties: Readonly<Record<string, Schema>> = {
+const anyText: CrdSchema = { type: 'string' }
+const resourceProperties: Readonly<Record<string, CrdSchema>> = {
   apiVersion: anyText,
   kind: anyText,
   metadata: { type: 'object', properties: { name: anyText, generateName: anyText } },
@@ -29,15 +29,15 @@ const resourceProperties: Readonly<Record<string, Schema>> = {
 type LimitSettings = Pick<Features, 'minor' | 'isLenient'>
 
 /** `isRoot` marks the schema of a whole resource. */
-export function schemaLimits(root: Schema, isRoot: boolean, settings: LimitSettings): SizeLimits {
+export function schemaLimits(root: CrdSchema, isRoot: boolean, settings: LimitSettings): SizeLimits {
   return (path) => {
-    let schema: Schema | undefined = isRoot ? asResource(root, settings) : root
+    let schema: CrdSchema | undefined = isRoot ? asResource(root, settings) : root
     for (const segment of path) schema = schema && partOf(schema, segment, settings)
     return schema && sizeMax(schema, settings)
   }
 }
 
-function partOf(schema: Schema, segment: string, settings: LimitSettings): Schema | undefined {
+function partOf(schema: CrdSchema, segment: string, settings: LimitSettings): CrdSchema | undefined {
   const values = valueSchema(schema)
   if (segment === '@items') return schema.items ?? values
   // A schema cannot bound the keys of a map, so they count as empty.
@@ -48,7 +48,7 @@ function partOf(schema: Schema, segment: string, settings: LimitSettings): Schem
 }
 
 /** Kubernetes ignores the bounds of these four fields, unless the schema declares them all. */
-function asResource(schema: Schema, { isLenient }: LimitSettings): Schema {
+function asResource(schema: CrdSchema, { isLenient }: LimitSettings): CrdSchema {
   const { apiVersion, kind, metadata } = schema.properties ?? {}
   const { name, generateName } = metadata?.properties ?? {}
   const isKept =
@@ -60,11 +60,11 @@ function asResource(schema: Schema, { isLenient }: LimitSettings): Schema {
 }
 
 /** How many values of a schema fit into one request. */
-export function occurrencesMax(schema: Schema, settings: LimitSettings): number {
+export function occurrencesMax(schema: CrdSchema, settings: LimitSettings): number {
   return Math.floor(requestBytesMax / (jsonBytesMin(schema, settings) + 1))
 }
 
-function sizeMax(schema: Schema, settings: LimitSettings): number {
+function sizeMax(schema: CrdSchema, settings: LimitSettings): number {
   const { format, maxLength, enum: choices } = schema
   if (isIntOrString(schema))
     return maxLength === undefined || settings.minor < 34 ? contentBytesMax : maxLength * characterBytesMax
@@ -85,7 +85,7 @@ function sizeMax(schema: Schema, settings: LimitSettings): number {
 }
 
 /** Kubernetes does not count a required field that has no type. */
-function jsonBytesMin(schema: Schema, settings: LimitSettings): number {
+function jsonBytesMin(schema: CrdSchema, settings: LimitSettings): number {
   if (isIntOrString(schema) || schema.type === 'integer' || schema.type === 'number') return 1
   if (schema.type === 'boolean') return 4
   let bytes = formatBytes.get(schema.format)?.[0] ?? 2

@@ -33,7 +33,7 @@ export class Timestamp {
 }
 
 /** Parses a duration such as `1h30m`, `-1.5s` or `0`. Returns undefined if it is invalid. */
-export function parseDuration(text: string): Duration | undefined {
+export function parseCelDuration(text: string): Duration | undefined {
   const nanos = parseDurationNanos(text)
   return nanos === undefined ? undefined : new Duration(nanos)
 }
@@ -51,7 +51,7 @@ const spelledUnits: readonly (readonly [RegExp, bigint])[] = [
 
 /** Parses a field with `format: duration`, which also allows `2d` and `1 week 3 hours`. */
 export function parseSchemaDuration(text: string): Duration | undefined {
-  const plain = parseDuration(text)
+  const plain = parseCelDuration(text)
   if (plain) return plain
   const parts = [...text.matchAll(/(?<!\d)(\d{1,18})\s*([a-zµ]+)/gi)].flatMap(([, count = '', unit = '']) =>
     spelledUnits.filter(([name]) => name.test(unit)).map(([, nanos]) => BigInt(count) * nanos),

@@ -4,10 +4,10 @@
  * Source: kubernetes pkg/apis/certificates/validation/validation.go, printers.go.
  */
 import { messageOf } from '../../platform/assert.ts'
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
 import { isConditionTrue } from '../meta/conditions.ts'
-import { checkEach, checkEnum, checkUnique, collect, type Problems } from '../meta/field-checks.ts'
+import { checkEach, checkEnum, checkUnique, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { invalidValue, required, tooLong } from '../meta/field-error.ts'
 import { withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -26,7 +26,7 @@ const expirationSecondsMin = 600
 const signerNameText = 'must be a fully qualified domain and path of the form "example.com/signer-name"'
 const signerNameLengthMax = 571
 
-function validate({ spec }: CertificateSigningRequest): Problems {
+function validate({ spec }: CertificateSigningRequest): FieldErrors {
   const seconds = spec?.expirationSeconds ?? expirationSecondsMin
   const text = 'may not specify a duration less than 600 seconds (10 minutes)'
   return collect(
@@ -39,7 +39,7 @@ function validate({ spec }: CertificateSigningRequest): Problems {
   )
 }
 
-function requestProblems(request: string): Problems {
+function requestProblems(request: string): FieldErrors {
   try {
     parseCertificateRequest(request)
     return []
@@ -48,7 +48,7 @@ function requestProblems(request: string): Problems {
   }
 }
 
-function signerNameProblems(name: string): Problems {
+function signerNameProblems(name: string): FieldErrors {
   const field = 'spec.signerName'
   if (name === '') return [required(field)]
   if (name === 'kubernetes.io/legacy-unknown')
@@ -72,7 +72,7 @@ function conditionText({ status }: CertificateSigningRequest): string {
   return words.join(',')
 }
 
-const columns: readonly Column<CertificateSigningRequest>[] = [
+const columns: readonly TableColumn<CertificateSigningRequest>[] = [
   nameColumn(),
   ageColumn(),
   column('SignerName', 'The requested signer.', ({ spec }) => spec?.signerName ?? none),

@@ -4,16 +4,16 @@
  * Source: pkg/apis/coordination/validation.
  */
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import { checkRange, collect, type Problems } from '../meta/field-checks.ts'
+import { checkBounds, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { invalidValue } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { Lease } from '../types.ts'
 
-function validate({ spec = {} }: Lease): Problems {
+function validate({ spec = {} }: Lease): FieldErrors {
   const { leaseDurationSeconds: duration = 1, leaseTransitions } = spec
   return collect(
     duration <= 0 && invalidValue('spec.leaseDurationSeconds', duration, 'must be greater than 0'),
-    checkRange('spec.leaseTransitions', leaseTransitions, 0),
+    checkBounds('spec.leaseTransitions', leaseTransitions, 0),
   )
 }
 

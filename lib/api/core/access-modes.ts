@@ -1,5 +1,5 @@
 /** Access modes of volumes and claims. */
-import { checkEnum, collect, type Problems } from '../meta/field-checks.ts'
+import { checkEnum, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { forbiddenField, required } from '../meta/field-error.ts'
 
 const modes = ['ReadOnlyMany', 'ReadWriteMany', 'ReadWriteOnce', 'ReadWriteOncePod']
@@ -20,7 +20,7 @@ export function accessModesText(accessModes: readonly string[] | undefined): str
 }
 
 /** Requires at least one valid mode. ReadWriteOncePod cannot be combined with others. */
-export function validateAccessModes(accessModes: readonly string[] | undefined, field: string): Problems {
+export function validateAccessModes(accessModes: readonly string[] | undefined, field: string): FieldErrors {
   if (!accessModes?.length)
     return [required(field, field.startsWith('spec') ? 'at least 1 access mode is required' : '')]
   return collect(

@@ -3,7 +3,7 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePersistentVolumeClaimSpec).
  */
-import { checkEnum, checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { checkEnum, checkText, collect, type FieldErrors, requireText } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual } from '../meta/json.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
@@ -12,16 +12,16 @@ import { tryParseQuantity } from '../meta/quantity.ts'
 import type { PersistentVolumeClaimSpec, TypedLocalObjectReference } from '../types.ts'
 import { validateAccessModes } from './access-modes.ts'
 
-export function volumeModeProblems(mode: string | undefined, field: string): Problems {
+export function volumeModeProblems(mode: string | undefined, field: string): FieldErrors {
   return checkEnum(field, mode, ['Block', 'Filesystem'])
 }
 
 /** Validates a class name if one is set. */
-export function classNameProblems(name: string | undefined, field: string): Problems {
+export function classNameProblems(name: string | undefined, field: string): FieldErrors {
   return checkText(field, name || undefined, dns1123SubdomainProblems)
 }
 
-export function validateClaimSpec(spec: PersistentVolumeClaimSpec | undefined, field: string): Problems {
+export function validateClaimSpec(spec: PersistentVolumeClaimSpec | undefined, field: string): FieldErrors {
   if (spec === undefined) return [required(field)]
   const { dataSource, dataSourceRef } = spec
   const at = `${field}.resources[storage]`
@@ -44,7 +44,7 @@ export function validateClaimSpec(spec: PersistentVolumeClaimSpec | undefined, f
   )
 }
 
-function dataSourceProblems(at: string, source: TypedLocalObjectReference | undefined): Problems {
+function dataSourceProblems(at: string, source: TypedLocalObjectReference | undefined): FieldErrors {
   if (source === undefined) return []
   return collect(
     requireText(`${at}.name`, source.name),

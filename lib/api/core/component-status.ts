@@ -1,5 +1,5 @@
 /** ComponentStatus (v1): the health of control plane components. Deprecated and read-only. */
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { column, nameColumn } from '../meta/columns.ts'
 import { findCondition } from '../meta/conditions.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -10,7 +10,7 @@ function statusText({ conditions }: ComponentStatus): string {
   return status === 'True' ? 'Healthy' : status === 'False' ? 'Unhealthy' : 'Unknown'
 }
 
-const columns: readonly Column<ComponentStatus>[] = [
+const columns: readonly TableColumn<ComponentStatus>[] = [
   nameColumn(),
   column('Status', 'Healthy, Unhealthy or Unknown.', statusText),
   column(

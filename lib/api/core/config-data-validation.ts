@@ -3,7 +3,7 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go.
  */
-import { checkText, type Problems } from '../meta/field-checks.ts'
+import { checkText, type FieldErrors } from '../meta/field-checks.ts'
 import { forbiddenField, tooLong } from '../meta/field-error.ts'
 import { deepEqual } from '../meta/json.ts'
 import { configMapKeyProblems } from '../meta/names.ts'
@@ -13,7 +13,7 @@ const dataMaxBytes = 1024 * 1024
 
 type Data = { readonly [key: string]: string } | undefined
 
-export function validateKeys(data: Data, field: string): Problems {
+export function validateKeys(data: Data, field: string): FieldErrors {
   return Object.keys(data ?? {}).flatMap((key) => checkText(`${field}[${key}]`, key, configMapKeyProblems))
 }
 
@@ -23,7 +23,7 @@ export function base64Bytes(text: string): number {
   return Math.floor((text.length * 3) / 4) - padding
 }
 
-export function sizeProblems(bytes: number, field: string): Problems {
+export function sizeProblems(bytes: number, field: string): FieldErrors {
   return bytes > dataMaxBytes ? [tooLong(field, dataMaxBytes)] : []
 }
 
@@ -36,7 +36,7 @@ interface ImmutableData {
 const immutableText = 'field is immutable when `immutable` is set'
 
 /** Rejects changes to an object that is marked `immutable`. */
-export function validateImmutable(next: ImmutableData, previous: ImmutableData): Problems {
+export function validateImmutable(next: ImmutableData, previous: ImmutableData): FieldErrors {
   if (previous.immutable !== true) return []
   return (['immutable', 'data', 'binaryData'] as const)
     .filter((field) => !deepEqual(next[field] ?? {}, previous[field] ?? {}))

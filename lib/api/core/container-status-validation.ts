@@ -2,7 +2,7 @@
  * Validates the container statuses in a pod status update.
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodStatusUpdate).
  */
-import { checkEach, collect, type Problems } from '../meta/field-checks.ts'
+import { checkEach, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { forbiddenField } from '../meta/field-error.ts'
 import type { ContainerStatus, Pod } from '../types.ts'
 import { userIdProblems } from './pod-safety-validation.ts'
@@ -16,7 +16,7 @@ export const containerStatusLists = [
 
 export type ContainerStatusList = (typeof containerStatusLists)[number]
 
-export function validateContainerStatuses(next: Pod, previous: Pod): Problems {
+export function validateContainerStatuses(next: Pod, previous: Pod): FieldErrors {
   return containerStatusLists.flatMap((list) =>
     checkEach(`status.${list}`, next.status?.[list], (at, status) =>
       collect(
@@ -47,7 +47,7 @@ export function finalStatusUndoneBy(
   return restartsAfter(container ?? {}, spec.restartPolicy, terminated.exitCode ?? 0) ? undefined : stored
 }
 
-function userProblems(at: string, { user }: ContainerStatus, pod: Pod): Problems {
+function userProblems(at: string, { user }: ContainerStatus, pod: Pod): FieldErrors {
   if (user?.linux === undefined) return []
   if (pod.spec?.os?.name === 'windows') return [forbiddenField(at, 'cannot be set for a windows pod')]
   const { uid, gid, supplementalGroups } = user.linux

@@ -8,12 +8,12 @@ import {
   checkEach,
   checkEnum,
   checkPort,
-  checkRange,
+  checkBounds,
   checkText,
   checkUnique,
   collect,
   forbidFields,
-  type Problems,
+  type FieldErrors,
   requireEnum,
   requireText,
 } from '../meta/field-checks.ts'
@@ -31,7 +31,7 @@ import { validateEnvironment } from './environment-validation.ts'
 import { validateMounts } from './mount-validation.ts'
 import { validateResources } from './resource-validation.ts'
 
-export const protocols = ['SCTP', 'TCP', 'UDP']
+export const portProtocols = ['SCTP', 'TCP', 'UDP']
 const pullPolicies = ['Always', 'IfNotPresent', 'Never']
 const messagePolicies = ['FallbackToLogsOnError', 'File']
 const handlerKinds = ['exec', 'httpGet', 'tcpSocket', 'grpc', 'sleep'] as const
@@ -48,7 +48,7 @@ function validatePorts(
   ports: readonly ContainerPort[] | undefined,
   field: string,
   { hostNetwork }: PodSpec,
-): Problems {
+): FieldErrors {
   return collect(
     checkUnique(field, ports, 'name'),
     checkEach(field, ports, (at, { name, containerPort, hostPort = 0, protocol }) =>
@@ -60,17 +60,17 @@ function validatePorts(
           hostPort !== 0 &&
           hostPort !== containerPort &&
           invalidValue(`${at}.hostPort`, hostPort, 'must match `containerPort` when `hostNetwork` is true'),
-        requireEnum(`${at}.protocol`, protocol, protocols),
+        requireEnum(`${at}.protocol`, protocol, portProtocols),
       ),
     ),
   )
 }
 
-export function validatePortReference(port: number | string | undefined, field: string): Problems {
+export function validatePortReference(port: number | string | undefined, field: string): FieldErrors {
   return typeof port === 'string' ? checkText(field, port, portNameProblems) : checkPort(field, port ?? 0)
 }
 
-function validateHandler(handler: Probe & LifecycleHandler, at: string): Problems {
+function validateHandler(handler: Probe & LifecycleHandler, at: string): FieldErrors {
   const { exec, httpGet, tcpSocket, grpc } = handler
   const given = handlerKinds.filter((kind) => handler[kind] !== undefined)
   return collect(
@@ -91,12 +91,12 @@ function validateHandler(handler: Probe & LifecycleHandler, at: string): Problem
   )
 }
 
-function validateProbe(probe: Probe | undefined, at: string, mustSucceedOnce: boolean): Problems {
+function validateProbe(probe: Probe | undefined, at: string, mustSucceedOnce: boolean): FieldErrors {
   if (probe === undefined) return []
   const { terminationGracePeriodSeconds: grace = 1, successThreshold } = probe
   return collect(
     validateHandler(probe, at),
-    probeCounts.flatMap((name) => checkRange(`${at}.${name}`, probe[name], 0)),
+    probeCounts.flatMap((name) => checkBounds(`${at}.${name}`, probe[name], 0)),
     grace <= 0 && invalidValue(`${at}.terminationGracePeriodSeconds`, grace, 'must be greater than 0'),
     mustSucceedOnce &&
       successThreshold !== 1 &&
@@ -110,7 +110,7 @@ interface ContainerContext {
   readonly probesForbidden: string | undefined
 }
 
-function validateProbes(container: Container | EphemeralContainer, at: string, pod: PodSpec): Problems {
+function validateProbes(container: Container | EphemeralContainer, at: string, pod: PodSpec): FieldErrors {
   const { postStart, preStop } = container.lifecycle ?? {}
   return collect(
     validateProbe(container.livenessProbe, `${at}.livenessProbe`, true),
@@ -131,7 +131,7 @@ export function validateContainer(
   container: Container | EphemeralContainer,
   at: string,
   { pod, probesForbidden }: ContainerContext,
-): Problems {
+): FieldErrors {
   return collect(
     requireText(`${at}.name`, container.name, dns1123LabelProblems),
     requireText(`${at}.image`, container.image, (image) =>
@@ -151,7 +151,7 @@ export function validateContainer(
 }
 
 /** Host ports must be unique within a pod. */
-export function validateHostPorts(containers: readonly Container[], field: string): Problems {
+export function validateHostPorts(containers: readonly Container[], field: string): FieldErrors {
   const taken = new Set<string>()
   return containers.flatMap((container, index) =>
     (container.ports ?? [])
@@ -170,7 +170,7 @@ function hookProblems(
   at: string,
   hook: LifecycleHandler,
   { terminationGracePeriodSeconds: grace = 0 }: PodSpec,
-): Problems {
+): FieldErrors {
   const seconds = hook.sleep?.seconds ?? 0
   return collect(
     validateHandler(hook, at),
@@ -190,7 +190,7 @@ function headerNameProblems(name: string): readonly string[] {
     : ["a valid HTTP header must consist of alphanumeric characters or '-'"]
 }
 
-function resizePolicyProblems(field: string, policies: Container['resizePolicy'], pod: PodSpec): Problems {
+function resizePolicyProblems(field: string, policies: Container['resizePolicy'], pod: PodSpec): FieldErrors {
   return collect(
     checkUnique(field, policies, 'resourceName'),
     checkEach(field, policies, (at, { resourceName, restartPolicy }) =>

@@ -1,12 +1,12 @@
 /** Endpoints (v1): the backend addresses of a Service. Superseded by EndpointSlice. */
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
 import {
   checkEach,
   checkPort,
   checkText,
   collect,
-  type Problems,
+  type FieldErrors,
   requireEnum,
   requireText,
 } from '../meta/field-checks.ts'
@@ -16,7 +16,7 @@ import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { dns1123LabelProblems, dns1123SubdomainProblems, qualifiedNameProblems } from '../meta/names.ts'
 import type { EndpointAddress, EndpointPort, Endpoints, EndpointSubset } from '../types.ts'
-import { protocols } from './container-validation.ts'
+import { portProtocols } from './container-validation.ts'
 
 const shownMax = 3
 
@@ -28,8 +28,11 @@ function setDefaults(endpointsObject: Endpoints): Endpoints {
   })
 }
 
-function validateSubset({ addresses, notReadyAddresses, ports = [] }: EndpointSubset, at: string): Problems {
-  const addressProblems = (field: string, address: EndpointAddress): Problems =>
+function validateSubset(
+  { addresses, notReadyAddresses, ports = [] }: EndpointSubset,
+  at: string,
+): FieldErrors {
+  const addressProblems = (field: string, address: EndpointAddress): FieldErrors =>
     collect(nonSpecialIpProblems(`${field}.ip`, address.ip ?? ''), endpointNameProblems(field, address))
   return collect(
     !addresses?.length &&
@@ -60,7 +63,7 @@ function addressesText({ subsets }: Endpoints): string {
   return texts.length > shownMax ? `${shown} + ${texts.length - shownMax} more...` : shown
 }
 
-const columns: readonly Column<Endpoints>[] = [
+const columns: readonly TableColumn<Endpoints>[] = [
   nameColumn(),
   column('Endpoints', 'Addresses and ports that are ready.', addressesText),
   ageColumn(),
@@ -70,7 +73,7 @@ const columns: readonly Column<Endpoints>[] = [
 export function endpointNameProblems(
   at: string,
   { hostname, nodeName }: Pick<EndpointAddress, 'hostname' | 'nodeName'>,
-): Problems {
+): FieldErrors {
   return collect(
     checkText(`${at}.hostname`, hostname, dns1123LabelProblems),
     checkText(`${at}.nodeName`, nodeName, dns1123SubdomainProblems),
@@ -81,10 +84,10 @@ export function endpointNameProblems(
 export function endpointPortProblems(
   at: string,
   { name, protocol, appProtocol }: Omit<EndpointPort, 'port'>,
-): Problems {
+): FieldErrors {
   return collect(
     name !== '' && checkText(`${at}.name`, name, dns1123LabelProblems),
-    requireEnum(`${at}.protocol`, protocol, protocols),
+    requireEnum(`${at}.protocol`, protocol, portProtocols),
     checkText(`${at}.appProtocol`, appProtocol, qualifiedNameProblems),
   )
 }

@@ -7,7 +7,7 @@ import {
   checkEach,
   checkText,
   collect,
-  type Problems,
+  type FieldErrors,
   requireEnum,
   requireText,
 } from '../meta/field-checks.ts'
@@ -49,7 +49,7 @@ const oneAtATime = 'may not have more than one field specified at a time'
 export function validateEnvironment(
   at: string,
   { env, envFrom }: Pick<Container, 'env' | 'envFrom'>,
-): Problems {
+): FieldErrors {
   return collect(
     checkEach(`${at}.env`, env, variableProblems),
     checkEach(`${at}.envFrom`, envFrom, sourceProblems),
@@ -60,7 +60,7 @@ export function fieldReferenceProblems(
   at: string,
   { apiVersion = 'v1', fieldPath }: ObjectFieldSelector,
   use: keyof typeof podFields,
-): Problems {
+): FieldErrors {
   const field = `${at}.fieldPath`
   if (apiVersion !== 'v1')
     return [
@@ -74,7 +74,7 @@ export function fieldReferenceProblems(
 export function resourceReferenceProblems(
   at: string,
   { resource, divisor = '0' }: ResourceFieldSelector,
-): Problems {
+): FieldErrors {
   const divisors = resource?.endsWith('.cpu') ? ['1m', '1'] : byteDivisors
   return collect(
     !/^(limits|requests)\.hugepages-/.test(resource) &&
@@ -88,7 +88,7 @@ export function resourceReferenceProblems(
   )
 }
 
-function variableProblems(at: string, { name, value, valueFrom: from }: EnvVar): Problems {
+function variableProblems(at: string, { name, value, valueFrom: from }: EnvVar): FieldErrors {
   const ofName = requireText(`${at}.name`, name, envVarNameProblems)
   if (from === undefined) return ofName
   const field = `${at}.valueFrom`
@@ -110,14 +110,14 @@ function variableProblems(at: string, { name, value, valueFrom: from }: EnvVar):
   )
 }
 
-function keyProblems(at: string, { name, key }: SecretKeySelector): Problems {
+function keyProblems(at: string, { name, key }: SecretKeySelector): FieldErrors {
   return collect(
     requireText(`${at}.name`, name, dns1123SubdomainProblems),
     requireText(`${at}.key`, key, configMapKeyProblems),
   )
 }
 
-function sourceProblems(at: string, { prefix, configMapRef, secretRef }: EnvFromSource): Problems {
+function sourceProblems(at: string, { prefix, configMapRef, secretRef }: EnvFromSource): FieldErrors {
   return collect(
     checkText(`${at}.prefix`, prefix, envVarNameProblems),
     !configMapRef && !secretRef && invalidValue(at, '', 'must specify one of: `configMapRef` or `secretRef`'),

@@ -3,9 +3,9 @@
  *
  * Source: kubernetes pkg/apis/core/validation/events.go, printers.go (printEvent).
  */
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { column, nameColumn } from '../meta/columns.ts'
-import { checkLength, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { checkLength, collect, type FieldErrors, requireText } from '../meta/field-checks.ts'
 import { type FieldError, invalidValue } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
@@ -17,7 +17,7 @@ export const eventTtlSeconds = 3600
 
 export const noteBytesMax = 1024
 
-function validate(event: Event): Problems {
+function validate(event: Event): FieldErrors {
   const involved = event.involvedObject?.namespace
   if (event.eventTime !== undefined)
     return collect(
@@ -45,7 +45,7 @@ function lastSeen(event: Event, nowMs: number): string {
 
 const wide = { wide: true }
 
-const columns: readonly Column<Event>[] = [
+const columns: readonly TableColumn<Event>[] = [
   column('Last Seen', 'Time since this was last seen.', lastSeen),
   column('Type', 'Normal or Warning.', ({ type }) => type ?? ''),
   column('Reason', 'Short, machine-readable reason for the event.', ({ reason }) => reason ?? ''),
@@ -85,7 +85,7 @@ const columns: readonly Column<Event>[] = [
 export function reportProblems(
   event: Pick<Event, 'metadata' | 'reportingInstance' | 'action' | 'reason'>,
   involved: string | undefined,
-): Problems {
+): FieldErrors {
   return collect(
     !involved && !['default', 'kube-system'].includes(event.metadata.namespace ?? '') && misplaced(involved),
     (['reportingInstance', 'action', 'reason'] as const).flatMap((field) =>

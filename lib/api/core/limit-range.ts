@@ -18,7 +18,7 @@ import {
   tryParseQuantity,
 } from '../meta/quantity.ts'
 import type { LimitRange, LimitRangeItem } from '../types.ts'
-import { subjectOf } from './quota/usage.ts'
+import { quotaSubjectOf } from './quota/usage.ts'
 import { isOvercommitAllowed, resourceNameProblems } from './resource-validation.ts'
 
 const limitTypes = ['Pod', 'Container', 'PersistentVolumeClaim']
@@ -99,7 +99,7 @@ function typeProblems(type: string, field: string): FieldError[] {
 }
 
 function anyResourceNameProblems(name: string): readonly string[] {
-  if (name === 'storage' || name.includes('/') || subjectOf(name)) return qualifiedNameProblems(name)
+  if (name === 'storage' || name.includes('/') || quotaSubjectOf(name)) return qualifiedNameProblems(name)
   return ['must be a standard resource type or fully qualified']
 }
 

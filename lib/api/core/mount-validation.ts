@@ -9,7 +9,7 @@ import {
   checkText,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireText,
 } from '../meta/field-checks.ts'
 import { fieldNotFound, forbiddenField, invalidValue } from '../meta/field-error.ts'
@@ -20,12 +20,12 @@ export function validateMounts(
   at: string,
   { volumeMounts = [], volumeDevices = [] }: Pick<Container, 'volumeMounts' | 'volumeDevices'>,
   volumes: readonly Volume[],
-): Problems {
+): FieldErrors {
   const byName = new Map(volumes.map((volume) => [volume.name, volume]))
-  const named = (field: string, name: string): Problems =>
+  const named = (field: string, name: string): FieldErrors =>
     name && !byName.has(name) ? [fieldNotFound(field, name)] : requireText(field, name)
   const paths = new Set<string>()
-  const placed = (field: string, path: string): Problems => {
+  const placed = (field: string, path: string): FieldErrors => {
     const isTaken = paths.has(path)
     paths.add(path)
     return isTaken ? [invalidValue(field, path, 'must be unique')] : requireText(field, path)
@@ -63,7 +63,7 @@ export function validateMounts(
 function optionProblems(
   at: string,
   { subPath, subPathExpr, readOnly, mountPropagation = 'None', recursiveReadOnly = 'Disabled' }: VolumeMount,
-): Problems {
+): FieldErrors {
   const isRecursive = recursiveReadOnly !== 'Disabled'
   return collect(
     checkText(`${at}.subPath`, subPath, localPathProblems),

@@ -4,7 +4,7 @@
  * Source: kubernetes pkg/registry/core/namespace/strategy.go, pkg/apis/core/v1/defaults.go.
  */
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import { checkEach, checkText, type Problems } from '../meta/field-checks.ts'
+import { checkEach, checkText, type FieldErrors } from '../meta/field-checks.ts'
 import { invalidValue } from '../meta/field-error.ts'
 import { withFields } from '../meta/json.ts'
 import { defineKind, fullVerbs } from '../meta/kind-definition.ts'
@@ -29,7 +29,7 @@ function prepareForCreate(namespace: Namespace): Namespace {
   return { ...namespace, spec: { ...namespace.spec, finalizers: all }, status: { phase: 'Active' } }
 }
 
-function validateStatusUpdate({ metadata, status }: Namespace): Problems {
+function validateStatusUpdate({ metadata, status }: Namespace): FieldErrors {
   const [phase, when] = metadata.deletionTimestamp ? ['Terminating', 'not empty'] : ['Active', 'empty']
   return status?.phase === phase
     ? []

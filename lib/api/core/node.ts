@@ -5,7 +5,7 @@
  */
 import { isDefined } from '../../platform/narrowing.ts'
 import type { Features } from '../features.ts'
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn, none, unknownText } from '../meta/columns.ts'
 import { findCondition } from '../meta/conditions.ts'
 import {
@@ -13,7 +13,7 @@ import {
   checkText,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireEnum,
 } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue } from '../meta/field-error.ts'
@@ -42,7 +42,7 @@ function setDefaults(node: Node): Node {
   })
 }
 
-function validateTaints(taints: readonly Taint[] | undefined): Problems {
+function validateTaints(taints: readonly Taint[] | undefined): FieldErrors {
   return collect(
     checkEach('spec.taints', taints, (at, { key = '', value, effect }: Partial<Taint>) =>
       collect(
@@ -58,7 +58,7 @@ function validateTaints(taints: readonly Taint[] | undefined): Problems {
   )
 }
 
-function validateUpdate({ spec: next = {} }: Node, { spec: previous = {} }: Node): Problems {
+function validateUpdate({ spec: next = {} }: Node, { spec: previous = {} }: Node): FieldErrors {
   const { podCIDRs = [], providerID = '' } = previous
   return collect(
     podCIDRs.length > 0 &&
@@ -93,7 +93,7 @@ function addressText(type: string): (node: Node) => string {
 
 const wide = { wide: true }
 
-const columns: readonly Column<Node>[] = [
+const columns: readonly TableColumn<Node>[] = [
   nameColumn(),
   column('Status', 'The status of the node', statusText),
   column('Roles', 'The roles of the node', rolesText),
@@ -125,7 +125,7 @@ const columns: readonly Column<Node>[] = [
   ),
 ]
 
-function validate(node: Node, features: Features): Problems {
+function validate(node: Node, features: Features): FieldErrors {
   const { taints, podCIDRs = [] } = node.spec ?? {}
   return collect(
     validateTaints(taints),
@@ -140,7 +140,7 @@ function withoutConfigSource(node: Node): Node {
   return withFields(node, { spec: node.spec && withFields(node.spec, { configSource: undefined }) })
 }
 
-function validateStatus({ status }: Node, { minor }: Features): Problems {
+function validateStatus({ status }: Node, { minor }: Features): FieldErrors {
   return collect(
     validateAmounts('status.capacity', status?.capacity),
     validateAmounts('status.allocatable', status?.allocatable),
@@ -149,7 +149,7 @@ function validateStatus({ status }: Node, { minor }: Features): Problems {
   )
 }
 
-function declaredFeatureProblems(names: readonly string[]): Problems {
+function declaredFeatureProblems(names: readonly string[]): FieldErrors {
   return names.flatMap((name, index) => {
     const at = `status.declaredFeatures[${index}]`
     return collect(

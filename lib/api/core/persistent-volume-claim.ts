@@ -5,9 +5,9 @@
  */
 import { immutableProblems } from '../apps/workload-validation.ts'
 import type { Features } from '../features.ts'
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
-import { checkEnum, checkText, collect, type Problems } from '../meta/field-checks.ts'
+import { checkEnum, checkText, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { type FieldError, forbiddenField } from '../meta/field-error.ts'
 import { deepEqual, withFields, withValueAt } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -98,7 +98,7 @@ function validateUpdate(next: PersistentVolumeClaim, previous: PersistentVolumeC
 }
 
 /** A class in the deprecated annotation can move to `storageClassName`, but cannot change. */
-function classProblems(next: PersistentVolumeClaim, previous: PersistentVolumeClaim): Problems {
+function classProblems(next: PersistentVolumeClaim, previous: PersistentVolumeClaim): FieldErrors {
   const after = next.metadata.annotations?.[classAnnotation]
   const before = previous.metadata.annotations?.[classAnnotation]
   const added = previous.spec?.storageClassName === undefined ? next.spec?.storageClassName : undefined
@@ -115,7 +115,7 @@ function attributesClassProblems(
   next: PersistentVolumeClaim,
   previous: PersistentVolumeClaim,
   { gates }: Features,
-): Problems {
+): FieldErrors {
   const field = 'spec.volumeAttributesClassName'
   const name = next.spec?.volumeAttributesClassName
   if (name === previous.spec?.volumeAttributesClassName) return []
@@ -138,7 +138,7 @@ function isBound({ spec }: PersistentVolumeClaim): boolean {
   return (spec?.volumeName ?? '') !== ''
 }
 
-const columns: readonly Column<PersistentVolumeClaim>[] = [
+const columns: readonly TableColumn<PersistentVolumeClaim>[] = [
   nameColumn(),
   column('Status', 'Phase of the claim.', phaseText),
   column('Volume', 'Name of the bound volume.', ({ spec }) => spec?.volumeName ?? ''),
@@ -164,11 +164,11 @@ function resourceKeyProblems(name: string): readonly string[] {
 }
 
 /** Validates every amount as a storage size, whatever its resource name. A size may be fractional. */
-function sizeProblems(field: string, sizes: PersistentVolumeClaimStatus['capacity'] = {}): Problems {
+function sizeProblems(field: string, sizes: PersistentVolumeClaimStatus['capacity'] = {}): FieldErrors {
   return Object.entries(sizes).flatMap(([name, size]) => amountProblems(`${field}[${name}]`, 'storage', size))
 }
 
-function validateStatusUpdate({ status = {} }: PersistentVolumeClaim): Problems {
+function validateStatusUpdate({ status = {} }: PersistentVolumeClaim): FieldErrors {
   return collect(
     sizeProblems('status.capacity', status.capacity),
     sizeProblems('status.allocatedResources', status.allocatedResources),

@@ -5,9 +5,9 @@
  */
 import { immutableProblems } from '../apps/workload-validation.ts'
 import type { Features } from '../features.ts'
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
-import { checkEnum, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { checkEnum, collect, type FieldErrors, requireText } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { deepEqual, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -45,13 +45,13 @@ function setDefaults(volume: PersistentVolume): PersistentVolume {
 }
 
 /** The volume source fields that are set. A valid spec has exactly one. */
-export function sourcesOf(spec: PersistentVolumeSpec): { readonly [field: string]: unknown } {
+export function volumeSourcesOf(spec: PersistentVolumeSpec): { readonly [field: string]: unknown } {
   return Object.fromEntries(
     Object.entries(spec).filter(([field, value]) => !plainFields.has(field) && value !== undefined),
   )
 }
 
-function localProblems({ local, nodeAffinity }: PersistentVolumeSpec): Problems {
+function localProblems({ local, nodeAffinity }: PersistentVolumeSpec): FieldErrors {
   const field = 'spec.nodeAffinity.required'
   return collect(
     local && requireText('spec.local.path', local.path, backstepProblems),
@@ -63,9 +63,9 @@ function localProblems({ local, nodeAffinity }: PersistentVolumeSpec): Problems 
   )
 }
 
-function validate({ metadata, spec }: PersistentVolume): Problems {
+function validate({ metadata, spec }: PersistentVolume): FieldErrors {
   if (spec === undefined) return [required('spec')]
-  const sources = Object.keys(sourcesOf(spec))
+  const sources = Object.keys(volumeSourcesOf(spec))
   const at = 'spec.persistentVolumeReclaimPolicy'
   const policy = spec.persistentVolumeReclaimPolicy ?? ''
   return collect(
@@ -87,7 +87,7 @@ function validate({ metadata, spec }: PersistentVolume): Problems {
   )
 }
 
-function capacityProblems({ capacity }: PersistentVolumeSpec): Problems {
+function capacityProblems({ capacity }: PersistentVolumeSpec): FieldErrors {
   if (capacity === undefined) return [required('spec.capacity')]
   const names = Object.keys(capacity)
   const storage = tryParseQuantity(capacity['storage'])
@@ -96,7 +96,7 @@ function capacityProblems({ capacity }: PersistentVolumeSpec): Problems {
   return [invalidValue('spec.capacity[storage]', formatQuantity(storage), 'must be greater than zero')]
 }
 
-function attributesClassProblems({ spec }: PersistentVolume, { gates }: Features): Problems {
+function attributesClassProblems({ spec }: PersistentVolume, { gates }: Features): FieldErrors {
   if (!gates.VolumeAttributesClass || spec?.volumeAttributesClassName === undefined) return []
   return collect(
     requireText('spec.volumeAttributesClassName', spec.volumeAttributesClassName, dns1123SubdomainProblems),
@@ -107,10 +107,10 @@ function attributesClassProblems({ spec }: PersistentVolume, { gates }: Features
 function validateUpdate(
   { spec: next = {} }: PersistentVolume,
   { spec: previous = {} }: PersistentVolume,
-): Problems {
+): FieldErrors {
   const at = 'spec.persistentvolumesource'
   return collect(
-    !deepEqual(sourcesOf(next), sourcesOf(setStorageSourceDefaults(previous))) &&
+    !deepEqual(volumeSourcesOf(next), volumeSourcesOf(setStorageSourceDefaults(previous))) &&
       forbiddenField(at, `${at} is immutable after creation`),
     immutableProblems(next.volumeMode, previous.volumeMode, 'spec.volumeMode'),
     previous.nodeAffinity && immutableProblems(next.nodeAffinity, previous.nodeAffinity, 'spec.nodeAffinity'),
@@ -128,7 +128,7 @@ function phaseText({ metadata, status }: PersistentVolume): string {
   return metadata?.deletionTimestamp === undefined ? (status?.phase ?? '') : 'Terminating'
 }
 
-const columns: readonly Column<PersistentVolume>[] = [
+const columns: readonly TableColumn<PersistentVolume>[] = [
   nameColumn(),
   column('Capacity', 'Capacity of the volume.', ({ spec }) => String(spec?.capacity?.['storage'] ?? '')),
   column('Access Modes', 'Access modes of the volume.', ({ spec }) => accessModesText(spec?.accessModes)),
@@ -150,7 +150,7 @@ const columns: readonly Column<PersistentVolume>[] = [
   column('VolumeMode', 'Filesystem or Block.', ({ spec }) => spec?.volumeMode || unset, { wide: true }),
 ]
 
-function referenceProblems({ csi, iscsi }: PersistentVolumeSpec): Problems {
+function referenceProblems({ csi, iscsi }: PersistentVolumeSpec): FieldErrors {
   const secrets = [
     'controllerPublishSecretRef',
     'controllerExpandSecretRef',

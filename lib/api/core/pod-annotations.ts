@@ -5,7 +5,7 @@
  * pkg/registry/core/pod/strategy.go.
  */
 import { isDefined } from '../../platform/narrowing.ts'
-import { collect, type Problems } from '../meta/field-checks.ts'
+import { collect, type FieldErrors } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue } from '../meta/field-error.ts'
 import { deepEqual, withFields } from '../meta/json.ts'
 import type { AppArmorProfile, Container, ObjectMeta, Pod, PodSpec, PodTemplateSpec } from '../types.ts'
@@ -16,7 +16,7 @@ export const appArmorPrefix = 'container.apparmor.security.beta.kubernetes.io/'
 export const seccompPod = 'seccomp.security.alpha.kubernetes.io/pod'
 export const seccompContainer = 'container.seccomp.security.alpha.kubernetes.io/'
 
-export function podAnnotationProblems(field: string, { metadata, spec }: PodTemplateSpec): Problems {
+export function podAnnotationProblems(field: string, { metadata, spec }: PodTemplateSpec): FieldErrors {
   return Object.entries(metadata?.annotations ?? {})
     .map(([key, value]) => {
       const problem = spec && problemOf(key, value, spec)
@@ -26,9 +26,14 @@ export function podAnnotationProblems(field: string, { metadata, spec }: PodTemp
 }
 
 /** A new pod's profile annotations must agree with the fields that replaced them. */
-export function profileMismatchProblems({ metadata: { annotations }, spec }: Pod): Problems {
+export function profileMismatchProblems({ metadata: { annotations }, spec }: Pod): FieldErrors {
   if (annotations === undefined || spec === undefined) return []
-  const compare = (at: string, sort: string, key: string, profile: AppArmorProfile | undefined): Problems => {
+  const compare = (
+    at: string,
+    sort: string,
+    key: string,
+    profile: AppArmorProfile | undefined,
+  ): FieldErrors => {
     const text = annotations[key]
     if (text === undefined || profile === undefined) return []
     const annotated = profileOf(text === 'docker/default' ? 'runtime/default' : text)
@@ -59,7 +64,7 @@ export function profileMismatchProblems({ metadata: { annotations }, spec }: Pod
 }
 
 /** AppArmor annotations are immutable, like the corresponding fields. */
-export function appArmorChangeProblems(next: Pod, previous: Pod): Problems {
+export function appArmorChangeProblems(next: Pod, previous: Pod): FieldErrors {
   const after = next.metadata.annotations ?? {}
   const before = previous.metadata.annotations ?? {}
   return Object.keys({ ...after, ...before })

@@ -3,10 +3,10 @@
  *
  * Source: kubernetes pkg/printers/internalversion/printers.go (printPod).
  */
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
 import { findCondition, isConditionTrue } from '../meta/conditions.ts'
-import { age, parseTime } from '../meta/time.ts'
+import { age, parseApiTime } from '../meta/time.ts'
 import type { Container, ContainerStateTerminated, ContainerStatus, Pod } from '../types.ts'
 
 interface Summary {
@@ -25,7 +25,7 @@ function addRestarts(restarts: Restarts, status: ContainerStatus): void {
   restarts.count += status.restartCount ?? 0
   const finished = status.lastState?.terminated?.finishedAt
   if (finished === undefined) return
-  if (restarts.last === undefined || (parseTime(finished) ?? 0) > (parseTime(restarts.last) ?? 0)) {
+  if (restarts.last === undefined || (parseApiTime(finished) ?? 0) > (parseApiTime(restarts.last) ?? 0)) {
     restarts.last = finished
   }
 }
@@ -143,7 +143,7 @@ function addressText(pod: Pod): string {
 
 const wide = { wide: true }
 
-export const podColumns: readonly Column<Pod>[] = [
+export const podColumns: readonly TableColumn<Pod>[] = [
   nameColumn(),
   column('Ready', 'The aggregate readiness state of this pod for accepting traffic.', readyText),
   column('Status', 'The aggregate status of the containers in this pod.', podStatusText),

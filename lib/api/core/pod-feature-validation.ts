@@ -11,7 +11,7 @@ import {
   checkText,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireText,
 } from '../meta/field-checks.ts'
 import { duplicate, fieldNotFound, forbiddenField, invalidValue, required } from '../meta/field-error.ts'
@@ -24,7 +24,7 @@ import { restartProblems } from './restart-rules.ts'
 
 const hostnameBytesMax = 64
 
-export function podFeatureProblems(spec: PodSpec, field: string, features: Features): Problems {
+export function podFeatureProblems(spec: PodSpec, field: string, features: Features): FieldErrors {
   const { gates, minor } = features
   return collect(
     checkEach(`${field}.containers`, spec.containers, (at, container) =>
@@ -77,21 +77,21 @@ export function podFeatureProblems(spec: PodSpec, field: string, features: Featu
 }
 
 /** Only a Pod needs the reference of an image volume. A template may leave it to a mutating webhook. */
-export function imageVolumeProblems(spec: PodSpec | undefined, { gates }: Features): Problems {
+export function imageVolumeProblems(spec: PodSpec | undefined, { gates }: Features): FieldErrors {
   if (!gates.ImageVolume) return []
   return checkEach('spec.volumes', spec?.volumes, (at, { image }) =>
     image ? requireText(`${at}.image.reference`, image.reference) : [],
   )
 }
 
-function secretNameProblems(at: string, volume: Volume): Problems {
+function secretNameProblems(at: string, volume: Volume): FieldErrors {
   return (['cinder', 'storageos'] as const).flatMap((source) => {
     const secret = volume[source]?.secretRef
     return secret ? requireText(`${at}.${source}.secretRef.name`, secret.name) : []
   })
 }
 
-function initResizeProblems(at: string, container: Container): Problems {
+function initResizeProblems(at: string, container: Container): FieldErrors {
   if (container.restartPolicy === 'Always') return []
   const text = "must not be set to 'RestartContainer' for non-sidecar initContainers"
   return checkEach(`${at}.resizePolicy`, container.resizePolicy, (field, { restartPolicy }) =>
@@ -101,7 +101,7 @@ function initResizeProblems(at: string, container: Container): Problems {
   )
 }
 
-function fileKeyProblems(at: string, { key, path, volumeName }: FileKeySelector, spec: PodSpec): Problems {
+function fileKeyProblems(at: string, { key, path, volumeName }: FileKeySelector, spec: PodSpec): FieldErrors {
   const volume = spec.volumes?.find(({ name }) => name === volumeName)
   return collect(
     requireText(`${at}.key`, key, envVarNameProblems),
@@ -119,7 +119,7 @@ function fileKeyProblems(at: string, { key, path, volumeName }: FileKeySelector,
 export function hostnameProblems(
   at: string,
   { hostnameOverride: name, hostNetwork, setHostnameAsFQDN }: PodSpec,
-): Problems {
+): FieldErrors {
   if (name === undefined) return []
   return collect(
     setHostnameAsFQDN && forbiddenField(at, 'may not be specified when setHostnameAsFQDN is true'),
@@ -129,7 +129,7 @@ export function hostnameProblems(
   )
 }
 
-function claimProblems(field: string, { resourceClaims }: PodSpec): Problems {
+function claimProblems(field: string, { resourceClaims }: PodSpec): FieldErrors {
   return collect(
     checkUnique(field, resourceClaims, 'name'),
     checkEach(field, resourceClaims, (at, claim) => {
@@ -150,7 +150,7 @@ function claimUseProblems(
   field: string,
   uses: readonly ResourceClaim[] | undefined,
   spec: PodSpec,
-): Problems {
+): FieldErrors {
   return (uses ?? []).flatMap(({ name, request }, index) => {
     const at = `${field}[${index}]`
     if (!name) return [required(at)]

@@ -1,11 +1,11 @@
 /** Defaults and validates a pod's `spec.resources`, the budget that its containers share (KEP-2837). */
 import { isDefined } from '../../platform/narrowing.ts'
-import { checkEach, collect, type Problems } from '../meta/field-checks.ts'
+import { checkEach, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, notSupported } from '../meta/field-error.ts'
 import { withFields } from '../meta/json.ts'
 import { formatQuantity, type Quantity } from '../meta/quantity.ts'
 import type { PodSpec } from '../types.ts'
-import { containerTotals, parseResources, type Resources } from './pod-resources.ts'
+import { containerTotals, parseResourceAmounts, type Resources } from './pod-resources.ts'
 
 const isHugePages = (name: string): boolean => name.startsWith('hugepages-')
 const isShared = (name: string): boolean => name === 'cpu' || name === 'memory'
@@ -44,13 +44,13 @@ export function withPodResourceDefaults(spec: PodSpec): PodSpec {
   return withFields(spec, { resources: { ...resources, limits, requests } })
 }
 
-export function podResourceProblems(spec: PodSpec, field: string): Problems {
+export function podResourceProblems(spec: PodSpec, field: string): FieldErrors {
   const { resources } = spec
   const at = `${field}.resources`
   if (!resources) return []
   if (spec.os?.name === 'windows') return [forbiddenField(at, 'may not be set for a windows pod')]
-  const belowContainers = (side: 'requests' | 'limits', isChecked: (name: string) => boolean): Problems =>
-    excesses(containerTotals(spec, side), parseResources(resources[side]))
+  const belowContainers = (side: 'requests' | 'limits', isChecked: (name: string) => boolean): FieldErrors =>
+    excesses(containerTotals(spec, side), parseResourceAmounts(resources[side]))
       .filter(({ name }) => isChecked(name))
       .map(({ name, amount, bound }) =>
         invalidValue(
@@ -69,7 +69,7 @@ export function podResourceProblems(spec: PodSpec, field: string): Problems {
     belowContainers('requests', () => true),
     belowContainers('limits', isHugePages),
     checkEach(`${at}.containers`, spec.containers, (path, container) =>
-      excesses(parseResources(container.resources?.limits), parseResources(resources.limits)).map(
+      excesses(parseResourceAmounts(container.resources?.limits), parseResourceAmounts(resources.limits)).map(
         ({ name, amount, bound }) =>
           invalidValue(
             `${path}[${name}].limits`,

@@ -9,7 +9,7 @@ import {
   checkText,
   collect,
   forbidFields,
-  type Problems,
+  type FieldErrors,
   requireEnum,
 } from '../meta/field-checks.ts'
 import { invalidValue } from '../meta/field-error.ts'
@@ -37,12 +37,12 @@ const linuxFields = [
 ] as const
 const notOnWindows = 'cannot be set for a windows pod'
 
-export function operatingSystemProblems(spec: PodSpec, field: string): Problems {
+export function operatingSystemProblems(spec: PodSpec, field: string): FieldErrors {
   const os = spec.os?.name
   const contextProblems = (
     at: string,
     context: (PodSecurityContext & SecurityContext) | undefined,
-  ): Problems =>
+  ): FieldErrors =>
     collect(
       os === 'windows' && forbidFields(at, context, linuxFields, notOnWindows),
       os === 'linux' &&
@@ -61,7 +61,7 @@ export function operatingSystemProblems(spec: PodSpec, field: string): Problems 
   )
 }
 
-function windowsOptionProblems(at: string, options: WindowsSecurityContextOptions): Problems {
+function windowsOptionProblems(at: string, options: WindowsSecurityContextOptions): FieldErrors {
   return collect(
     checkText(`${at}.gmsaCredentialSpecName`, options.gmsaCredentialSpecName, dns1123SubdomainProblems),
     checkText(`${at}.gmsaCredentialSpec`, options.gmsaCredentialSpec, (text) =>
@@ -78,7 +78,7 @@ function windowsOptionProblems(at: string, options: WindowsSecurityContextOption
   )
 }
 
-function hostProcessProblems(spec: PodSpec, field: string): Problems {
+function hostProcessProblems(spec: PodSpec, field: string): FieldErrors {
   const ofPod = spec.securityContext?.windowsOptions?.hostProcess
   const all = [
     ofPod,

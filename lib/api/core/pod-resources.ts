@@ -17,7 +17,7 @@ export type Resources = ReadonlyMap<string, Quantity>
 type ResourceTexts = { readonly [name: string]: string | number } | undefined
 
 /** Skips invalid quantities. */
-export function parseResources(texts: ResourceTexts): Resources {
+export function parseResourceAmounts(texts: ResourceTexts): Resources {
   const resources = new Map<string, Quantity>()
   for (const [name, text] of Object.entries(texts ?? {})) {
     const quantity = tryParseQuantity(text)
@@ -51,12 +51,12 @@ type ResourceSide = 'requests' | 'limits'
 export function containerTotals(spec: PodSpec | undefined, side: ResourceSide): Resources {
   let running = noResources
   for (const container of spec?.containers ?? []) {
-    running = addResources(running, parseResources(container.resources?.[side]))
+    running = addResources(running, parseResourceAmounts(container.resources?.[side]))
   }
   let sidecars = noResources
   let starting = noResources
   for (const container of spec?.initContainers ?? []) {
-    const own = parseResources(container.resources?.[side])
+    const own = parseResourceAmounts(container.resources?.[side])
     if (isSidecar(container)) {
       running = addResources(running, own)
       sidecars = addResources(sidecars, own)
@@ -67,18 +67,18 @@ export function containerTotals(spec: PodSpec | undefined, side: ResourceSide): 
 }
 
 function aggregate(spec: PodSpec | undefined, side: ResourceSide): Resources {
-  return new Map([...containerTotals(spec, side), ...parseResources(spec?.resources?.[side])])
+  return new Map([...containerTotals(spec, side), ...parseResourceAmounts(spec?.resources?.[side])])
 }
 
 /** The pod's total requests. Pod-level resources override the sum over containers. */
 export function podRequests(pod: Pick<Pod, 'spec'>): Resources {
-  return addResources(aggregate(pod.spec, 'requests'), parseResources(pod.spec?.overhead))
+  return addResources(aggregate(pod.spec, 'requests'), parseResourceAmounts(pod.spec?.overhead))
 }
 
 /** The pod's total limits. Resources without any limit are omitted. */
 export function podLimits(pod: Pick<Pod, 'spec'>): Resources {
   const limits = new Map(aggregate(pod.spec, 'limits'))
-  for (const [name, overhead] of parseResources(pod.spec?.overhead)) {
+  for (const [name, overhead] of parseResourceAmounts(pod.spec?.overhead)) {
     const limit = limits.get(name)
     if (limit !== undefined) limits.set(name, addQuantities(limit, overhead))
   }

@@ -11,7 +11,7 @@ import {
   checkText,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireText,
   type TextRule,
 } from '../meta/field-checks.ts'
@@ -88,7 +88,7 @@ function appArmorNameProblems(name: string): readonly string[] {
   return name.length > profileNameLengthMax ? [`may not be more than ${profileNameLengthMax} bytes`] : []
 }
 
-function namespaceProblems(spec: PodSpec, field: string): Problems {
+function namespaceProblems(spec: PodSpec, field: string): FieldErrors {
   const unmasked = containersByField(spec).filter(
     ([, { securityContext }]) => securityContext?.procMount === 'Unmasked',
   )
@@ -114,7 +114,7 @@ function namespaceProblems(spec: PodSpec, field: string): Problems {
   )
 }
 
-function dnsProblems({ dnsConfig, dnsPolicy }: PodSpec, field: string): Problems {
+function dnsProblems({ dnsConfig, dnsPolicy }: PodSpec, field: string): FieldErrors {
   const { nameservers = [], searches = [], options } = dnsConfig ?? {}
   const at = `${field}.dnsConfig`
   const searchProblems: TextRule = (name) =>
@@ -216,7 +216,7 @@ function contextProblems(context: SecurityContext, at: string): readonly FieldEr
 }
 
 /** A sysctl in a host namespace would affect the whole node. */
-function sysctlProblems({ securityContext, hostNetwork, hostIPC }: PodSpec, field: string): Problems {
+function sysctlProblems({ securityContext, hostNetwork, hostIPC }: PodSpec, field: string): FieldErrors {
   const rule: TextRule = (name) => {
     if (name.length > 253 || !sysctlName.test(name))
       return [`must have at most 253 characters and match regex ${sysctlName.source}`]

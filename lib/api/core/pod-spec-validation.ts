@@ -7,12 +7,12 @@ import type { Features } from '../features.ts'
 import {
   checkEach,
   checkEnum,
-  checkRange,
+  checkBounds,
   checkText,
   checkUnique,
   collect,
   forbidFields,
-  type Problems,
+  type FieldErrors,
   requireEnum,
 } from '../meta/field-checks.ts'
 import { duplicate, invalidValue, required } from '../meta/field-error.ts'
@@ -34,7 +34,7 @@ const initProbesText = 'may not be set for init containers without restartPolicy
 const ephemeralProbesText = 'cannot be set for an Ephemeral Container'
 const deadlineMax = 2 ** 31 - 1
 
-function validateContainers(pod: PodSpec, field: string): Problems {
+function validateContainers(pod: PodSpec, field: string): FieldErrors {
   const names = new Set<string>()
   const validate = (at: string, container: Container | EphemeralContainer, probesForbidden?: string) => {
     const { name } = container
@@ -59,7 +59,7 @@ function validateContainers(pod: PodSpec, field: string): Problems {
 }
 
 /** Expects a defaulted spec. */
-export function validatePodSpec(spec: PodSpec | undefined, field: string, features: Features): Problems {
+export function validatePodSpec(spec: PodSpec | undefined, field: string, features: Features): FieldErrors {
   if (spec === undefined) return [required(`${field}.containers`)]
   const { securityContext = {} } = spec
   const gates = spec.schedulingGates?.map(({ name }) => name ?? '')
@@ -68,7 +68,7 @@ export function validatePodSpec(spec: PodSpec | undefined, field: string, featur
     validateContainers(spec, field),
     requireEnum(`${field}.restartPolicy`, spec.restartPolicy, restartPolicies),
     requireEnum(`${field}.dnsPolicy`, spec.dnsPolicy, dnsPolicies),
-    checkRange(`${field}.activeDeadlineSeconds`, spec.activeDeadlineSeconds, 1, deadlineMax),
+    checkBounds(`${field}.activeDeadlineSeconds`, spec.activeDeadlineSeconds, 1, deadlineMax),
     spec.terminationGracePeriodSeconds === undefined && required(`${field}.terminationGracePeriodSeconds`),
     labelProblems(spec.nodeSelector, `${field}.nodeSelector`),
     (['runAsUser', 'runAsGroup', 'fsGroup'] as const).flatMap((name) =>
@@ -105,7 +105,7 @@ export function validatePodTemplate(
   template: PodTemplateSpec | undefined,
   field: string,
   features: Features,
-): Problems {
+): FieldErrors {
   const text = 'ephemeral containers not allowed in pod template'
   return collect(
     labelProblems(template?.metadata?.labels, `${field}.labels`),
@@ -122,7 +122,7 @@ export function validateWorkloadTemplate(
   selector: LabelSelector,
   field: string,
   features: Features,
-): Problems {
+): FieldErrors {
   const labels = template?.metadata?.labels
   const policy = template?.spec?.restartPolicy ?? ''
   // The caller reports a malformed selector.

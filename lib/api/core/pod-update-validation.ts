@@ -8,11 +8,11 @@
 import type { Features } from '../features.ts'
 import {
   checkEach,
-  checkRange,
+  checkBounds,
   checkText,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireText,
 } from '../meta/field-checks.ts'
 import { type FieldError, forbiddenField, invalidValue, required } from '../meta/field-error.ts'
@@ -86,7 +86,7 @@ function tolerationProblems(next: PodSpec, previous: PodSpec): FieldError[] {
     : []
 }
 
-function gateProblems(next: PodSpec, previous: PodSpec): Problems {
+function gateProblems(next: PodSpec, previous: PodSpec): FieldErrors {
   const known = new Set(previous.schedulingGates?.map((gate) => gate.name))
   return checkEach('spec.schedulingGates', next.schedulingGates, (at, { name }) =>
     known.has(name)
@@ -116,7 +116,7 @@ export function validateMirrorAnnotation(next: Pod, previous: Pod): readonly Fie
   ]
 }
 
-export function validatePodStatusUpdate(next: Pod, previous: Pod, { gates }: Features): Problems {
+export function validatePodStatusUpdate(next: Pod, previous: Pod, { gates }: Features): FieldErrors {
   const { status = {} } = next
   const [host] = status.hostIPs ?? []
   return collect(
@@ -127,10 +127,10 @@ export function validatePodStatusUpdate(next: Pod, previous: Pod, { gates }: Fea
     checkEach('status.conditions', status.conditions, (at, { type, observedGeneration }) =>
       collect(
         requireText(`${at}.type`, type, qualifiedNameProblems),
-        checkRange(`${at}.observedGeneration`, observedGeneration, 0),
+        checkBounds(`${at}.observedGeneration`, observedGeneration, 0),
       ),
     ),
-    checkRange('status.observedGeneration', status.observedGeneration, 0),
+    checkBounds('status.observedGeneration', status.observedGeneration, 0),
     gates.DynamicResourceAllocation && [...claimStatusProblems(next), ...extendedClaimProblems(next)],
     gates.ClearingNominatedNodeNameAfterBinding &&
       Boolean(previous.spec?.nodeName && status.nominatedNodeName) &&
@@ -153,7 +153,7 @@ export function validatePodStatusUpdate(next: Pod, previous: Pod, { gates }: Fea
   )
 }
 
-function claimStatusProblems({ spec, status }: Pod): Problems {
+function claimStatusProblems({ spec, status }: Pod): FieldErrors {
   const field = 'status.resourceClaimStatuses'
   return collect(
     checkUnique(field, status?.resourceClaimStatuses, 'name'),
@@ -195,7 +195,7 @@ function withNodeAffinityOf(next: PodSpec, previous: PodSpec): Affinity | undefi
 }
 
 /** Node selection may only be narrowed. Widening it would bypass admission, which checked the original. */
-function nodeSelectionProblems(next: PodSpec, previous: PodSpec): Problems {
+function nodeSelectionProblems(next: PodSpec, previous: PodSpec): FieldErrors {
   const field = 'spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms'
   const termsOf = ({ affinity }: PodSpec): readonly NodeSelectorTerm[] =>
     affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? []
@@ -219,7 +219,7 @@ function nodeSelectionProblems(next: PodSpec, previous: PodSpec): Problems {
   )
 }
 
-function extendedClaimProblems({ spec, status }: Pod): Problems {
+function extendedClaimProblems({ spec, status }: Pod): FieldErrors {
   const at = 'status.extendedResourceClaimStatus'
   if (!status?.extendedResourceClaimStatus) return []
   const given: Partial<PodExtendedResourceClaimStatus> = status.extendedResourceClaimStatus

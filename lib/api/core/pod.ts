@@ -4,7 +4,7 @@
  * Source: kubernetes pkg/apis/core/v1/defaults.go (SetDefaults_Pod), pkg/registry/core/pod/strategy.go.
  */
 import type { Features } from '../features.ts'
-import { collect, forbidFields, type Problems } from '../meta/field-checks.ts'
+import { collect, forbidFields, type FieldErrors } from '../meta/field-checks.ts'
 import type { FieldError } from '../meta/field-error.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -91,7 +91,7 @@ function validate(pod: Pod, features: Features): readonly FieldError[] {
   )
 }
 
-function validateCreate(pod: Pod, { gates }: Features): Problems {
+function validateCreate(pod: Pod, { gates }: Features): FieldErrors {
   const { spec } = pod
   return collect(
     profileMismatchProblems(pod),

@@ -5,7 +5,7 @@
  */
 import type { Features } from '../features.ts'
 import { ageColumn, column, formatLabels, nameColumn, workloadColumns } from '../meta/columns.ts'
-import { checkRange, collect, type Problems } from '../meta/field-checks.ts'
+import { checkBounds, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind, replicaScale } from '../meta/kind-definition.ts'
@@ -26,11 +26,11 @@ function setDefaults(controller: ReplicationController): ReplicationController {
   })
 }
 
-function validate({ spec = {} }: ReplicationController, features: Features): Problems {
+function validate({ spec = {} }: ReplicationController, features: Features): FieldErrors {
   const { selector = {}, template } = spec
   return collect(
-    checkRange('spec.replicas', spec.replicas, 0),
-    checkRange('spec.minReadySeconds', spec.minReadySeconds, 0),
+    checkBounds('spec.replicas', spec.replicas, 0),
+    checkBounds('spec.minReadySeconds', spec.minReadySeconds, 0),
     labelProblems(selector, 'spec.selector'),
     Object.keys(selector).length === 0 && required('spec.selector'),
     template

@@ -1,9 +1,9 @@
 /** ResourceQuota (v1): limits total resource usage in a namespace. */
 import { isDefined } from '../../platform/narrowing.ts'
 import type { Features } from '../features.ts'
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import { checkEach, checkEnum, collect, type Problems } from '../meta/field-checks.ts'
+import { checkEach, checkEnum, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -11,7 +11,7 @@ import { qualifiedNameProblems } from '../meta/names.ts'
 import { canonicalQuantity, compareQuantities, parseQuantity } from '../meta/quantity.ts'
 import type { ResourceQuota, ResourceQuotaSpec, ScopedResourceSelectorRequirement } from '../types.ts'
 import { scopesOf } from './quota/scopes.ts'
-import { subjectOf } from './quota/usage.ts'
+import { quotaSubjectOf } from './quota/usage.ts'
 import { validateAmounts } from './resource-validation.ts'
 
 const scopeNames = [
@@ -32,7 +32,7 @@ const opposites = [
 
 function quotaNameProblems(name: string): readonly string[] {
   const problems = qualifiedNameProblems(name)
-  return problems.length > 0 || name.includes('/') || subjectOf(name)
+  return problems.length > 0 || name.includes('/') || quotaSubjectOf(name)
     ? problems
     : ['must be a standard resource for quota']
 }
@@ -49,7 +49,7 @@ function hasOpposites(scopes: readonly string[]): boolean {
   return opposites.some((pair) => pair.every((scope) => scopes.includes(scope)))
 }
 
-function validateScopes(spec: ResourceQuotaSpec | undefined): Problems {
+function validateScopes(spec: ResourceQuotaSpec | undefined): FieldErrors {
   const scopes = spec?.scopes ?? []
   const expressions = spec?.scopeSelector?.matchExpressions ?? []
   const problems = collect(
@@ -64,7 +64,7 @@ function validateScopes(spec: ResourceQuotaSpec | undefined): Problems {
   return [invalidValue('spec.scopes', scopes, 'unsupported scope applied to resource')]
 }
 
-function expressionProblems(at: string, expression: Partial<ScopedResourceSelectorRequirement>): Problems {
+function expressionProblems(at: string, expression: Partial<ScopedResourceSelectorRequirement>): FieldErrors {
   const { scopeName = '', operator = '', values = [] } = expression
   const missing = "must be at least one value when `operator` is 'In' or 'NotIn' for scope selector"
   const surplus = "must be no value when `operator` is 'Exist' or 'DoesNotExist' for scope selector"
@@ -81,11 +81,11 @@ function expressionProblems(at: string, expression: Partial<ScopedResourceSelect
   )
 }
 
-function validate({ spec }: ResourceQuota): Problems {
+function validate({ spec }: ResourceQuota): FieldErrors {
   return [...validateAmounts('spec.hard', spec?.hard, quotaNameProblems), ...validateScopes(spec)]
 }
 
-function validateUpdate(next: ResourceQuota, previous: ResourceQuota): Problems {
+function validateUpdate(next: ResourceQuota, previous: ResourceQuota): FieldErrors {
   const scopes = next.spec?.scopes ?? []
   const before = previous.spec?.scopes ?? []
   if (deepEqual([...new Set(scopes)].sort(), [...new Set(before)].sort())) return []
@@ -120,7 +120,7 @@ function usageText({ status }: ResourceQuota, wantsLimits: boolean): string {
     .join(', ')
 }
 
-const columns: readonly Column<ResourceQuota>[] = [
+const columns: readonly TableColumn<ResourceQuota>[] = [
   nameColumn(),
   column('Request', 'Used and hard amounts of requests and object counts.', (quota) =>
     usageText(quota, false),

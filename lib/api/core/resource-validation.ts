@@ -4,7 +4,7 @@
  * Source: kubernetes pkg/apis/core/validation/validation.go.
  */
 import { isDefined } from '../../platform/narrowing.ts'
-import { checkText, collect, type Problems, type TextRule } from '../meta/field-checks.ts'
+import { checkText, collect, type FieldErrors, type TextRule } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
 import { compareQuantities, tryParseQuantity, zeroQuantity } from '../meta/quantity.ts'
@@ -39,7 +39,7 @@ export function resourceNameProblems(name: string): readonly string[] {
     : ['must be a standard resource type or fully qualified']
 }
 
-export function amountProblems(field: string, name: string, amount: string | number): Problems {
+export function amountProblems(field: string, name: string, amount: string | number): FieldErrors {
   return checkText(field, String(amount), (text) => {
     const nano = tryParseQuantity(text)?.nano
     if (nano === undefined) return ['must be a quantity']
@@ -51,7 +51,11 @@ export function amountProblems(field: string, name: string, amount: string | num
 }
 
 /** Validates the quantities in a resource list, and its names if `nameRule` is given. */
-export function validateAmounts(field: string, amounts: Amounts | undefined, nameRule?: TextRule): Problems {
+export function validateAmounts(
+  field: string,
+  amounts: Amounts | undefined,
+  nameRule?: TextRule,
+): FieldErrors {
   return Object.entries(amounts ?? {}).flatMap(([name, amount]) =>
     collect(
       nameRule && checkText(`${field}[${name}]`, name, nameRule),
@@ -60,7 +64,7 @@ export function validateAmounts(field: string, amounts: Amounts | undefined, nam
   )
 }
 
-export function validateResources(resources: ResourceRequirements | undefined, field: string): Problems {
+export function validateResources(resources: ResourceRequirements | undefined, field: string): FieldErrors {
   const { limits = {}, requests = {} } = resources ?? {}
   const names = [...Object.keys(limits), ...Object.keys(requests)]
   return collect(
@@ -87,7 +91,7 @@ export function fractionWarnings(amounts: Amounts | undefined, at: string): read
     )
 }
 
-function pageProblems(field: string, amounts: Amounts): Problems {
+function pageProblems(field: string, amounts: Amounts): FieldErrors {
   return Object.entries(amounts)
     .map(([name, amount]) => {
       if (!name.startsWith(hugePages)) return undefined
@@ -106,7 +110,7 @@ function requestProblems(
   field: string,
   name: string,
   { request, limit }: Record<'request' | 'limit', string | number | undefined>,
-): Problems {
+): FieldErrors {
   const isExact = !isOvercommitAllowed(name)
   if (limit === undefined)
     return collect(

@@ -2,7 +2,7 @@
  * Decides whether a container restarts, from its rules, its own policy and the pod's (KEP-5307, KEP-5532).
  */
 import type { Features } from '../features.ts'
-import { checkEach, checkEnum, collect, type Problems } from '../meta/field-checks.ts'
+import { checkEach, checkEnum, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { forbiddenField, required, tooMany } from '../meta/field-error.ts'
 import type { Container, PodSpec } from '../types.ts'
 
@@ -45,7 +45,7 @@ export function restartProblems(
   container: Restartable,
   isInit: boolean,
   { gates }: Features,
-): Problems {
+): FieldErrors {
   const { restartPolicy, restartPolicyRules: rules = [] } = container
   if (!gates.ContainerRestartRules)
     return isInit

@@ -4,7 +4,14 @@
  * Source: kubernetes pkg/apis/core/validation/validation.go.
  */
 import type { Features } from '../features.ts'
-import { checkEach, checkEnum, checkText, collect, type Problems, requireEnum } from '../meta/field-checks.ts'
+import {
+  checkEach,
+  checkEnum,
+  checkText,
+  collect,
+  type FieldErrors,
+  requireEnum,
+} from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { validateLabelSelector, valueCountProblems } from '../meta/label-selector-validation.ts'
 import {
@@ -33,7 +40,10 @@ const spreadActions = ['DoNotSchedule', 'ScheduleAnyway']
 const hard = 'requiredDuringSchedulingIgnoredDuringExecution'
 const soft = 'preferredDuringSchedulingIgnoredDuringExecution'
 
-export function validateTolerations(tolerations: readonly Toleration[] | undefined, field: string): Problems {
+export function validateTolerations(
+  tolerations: readonly Toleration[] | undefined,
+  field: string,
+): FieldErrors {
   return checkEach(
     field,
     tolerations,
@@ -59,7 +69,7 @@ export function validateTolerations(tolerations: readonly Toleration[] | undefin
 function validateRequirement(
   at: string,
   { key = '', operator = '', values = [] }: Partial<NodeSelectorRequirement>,
-): Problems {
+): FieldErrors {
   const ofLabels = (['In', 'NotIn', 'Exists', 'DoesNotExist'] as const).find((known) => known === operator)
   return collect(
     checkText(`${at}.key`, key, qualifiedNameProblems),
@@ -71,7 +81,7 @@ function validateRequirement(
   )
 }
 
-function validateNodeSelectorTerm(term: NodeSelectorTerm, at: string): Problems {
+function validateNodeSelectorTerm(term: NodeSelectorTerm, at: string): FieldErrors {
   return collect(
     checkEach(`${at}.matchExpressions`, term.matchExpressions, validateRequirement),
     checkEach(`${at}.matchFields`, term.matchFields, (field, { key, operator, values }) =>
@@ -91,7 +101,7 @@ function validateNodeSelectorTerm(term: NodeSelectorTerm, at: string): Problems 
   )
 }
 
-export function validateNodeAffinity(affinity: NodeAffinity, at: string): Problems {
+export function validateNodeAffinity(affinity: NodeAffinity, at: string): FieldErrors {
   return collect(
     affinity[hard] && validateNodeSelector(`${at}.${hard}`, affinity[hard]),
     checkEach(`${at}.${soft}`, affinity[soft], (item, { weight, preference }) =>
@@ -100,12 +110,12 @@ export function validateNodeAffinity(affinity: NodeAffinity, at: string): Proble
   )
 }
 
-function weightProblems(weight: number | undefined, at: string): Problems {
+function weightProblems(weight: number | undefined, at: string): FieldErrors {
   if (weight !== undefined && weight > 0 && weight <= 100) return []
   return [invalidValue(`${at}.weight`, weight ?? 0, 'must be in the range 1-100')]
 }
 
-function validatePodAffinityTerm(at: string, term: Partial<PodAffinityTerm> = {}): Problems {
+function validatePodAffinityTerm(at: string, term: Partial<PodAffinityTerm> = {}): FieldErrors {
   const { topologyKey, matchLabelKeys, mismatchLabelKeys, labelSelector } = term
   return collect(
     topologyKey
@@ -122,7 +132,7 @@ function validatePodAffinityTerm(at: string, term: Partial<PodAffinityTerm> = {}
   )
 }
 
-function validatePodAffinity(affinity: Affinity['podAffinity'], at: string): Problems {
+function validatePodAffinity(affinity: Affinity['podAffinity'], at: string): FieldErrors {
   return collect(
     checkEach(`${at}.${hard}`, affinity?.[hard], validatePodAffinityTerm),
     checkEach(`${at}.${soft}`, affinity?.[soft], (item, { weight, podAffinityTerm }) =>
@@ -134,7 +144,7 @@ function validatePodAffinity(affinity: Affinity['podAffinity'], at: string): Pro
   )
 }
 
-export function validateAffinity(affinity: Affinity | undefined, field: string): Problems {
+export function validateAffinity(affinity: Affinity | undefined, field: string): FieldErrors {
   if (affinity === undefined) return []
   return collect(
     affinity.nodeAffinity && validateNodeAffinity(affinity.nodeAffinity, `${field}.nodeAffinity`),
@@ -147,7 +157,7 @@ export function validateTopologySpread(
   constraints: readonly TopologySpreadConstraint[] | undefined,
   field: string,
   features: Features,
-): Problems {
+): FieldErrors {
   return checkEach(field, constraints, (at, constraint: Partial<TopologySpreadConstraint>) => {
     const { maxSkew = 0, minDomains = 1, topologyKey, labelSelector, matchLabelKeys } = constraint
     const keys = tryLabelSelectorFrom(labelSelector)?.requirements.map(({ key }) => key) ?? []
@@ -171,7 +181,7 @@ export function validateTopologySpread(
 }
 
 /** Validates the required node selector of a pod or volume. */
-export function validateNodeSelector(at: string, { nodeSelectorTerms: terms }: NodeSelector): Problems {
+export function validateNodeSelector(at: string, { nodeSelectorTerms: terms }: NodeSelector): FieldErrors {
   const field = `${at}.nodeSelectorTerms`
   if (!terms?.length) return [required(field, 'must have at least one node selector term')]
   return checkEach(field, terms, (itemPath, term) =>
@@ -182,7 +192,7 @@ export function validateNodeSelector(at: string, { nodeSelectorTerms: terms }: N
   )
 }
 
-function valueProblems(at: string, { values }: NodeSelectorRequirement): Problems {
+function valueProblems(at: string, { values }: NodeSelectorRequirement): FieldErrors {
   return checkEach(`${at}.values`, values, (field, value) => checkText(field, value, labelValueProblems))
 }
 
@@ -190,7 +200,7 @@ function labelKeyProblems(
   field: string,
   keys: readonly string[] | undefined,
   selector: LabelSelector | undefined,
-): Problems {
+): FieldErrors {
   if (keys && !selector) return [forbiddenField(field, 'must not be specified when labelSelector is not set')]
   return checkEach(field, keys, (at, key) => checkText(at, key, qualifiedNameProblems))
 }
@@ -200,7 +210,7 @@ function overlapProblems(
   keys: readonly string[] | undefined,
   other: string,
   otherKeys: readonly string[],
-): Problems {
+): FieldErrors {
   return checkEach(`${at}.matchLabelKeys`, keys, (field, key) =>
     otherKeys.includes(key) ? [invalidValue(field, key, `exists in both matchLabelKeys and ${other}`)] : [],
   )

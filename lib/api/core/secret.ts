@@ -6,7 +6,7 @@
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidateSecret), v1/conversion.go.
  */
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import { collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { collect, type FieldErrors, requireText } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
 import { withDefaults } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -42,7 +42,7 @@ function isJson(base64: string): boolean {
   }
 }
 
-function typeProblems({ type = '', data = {}, metadata }: Secret): Problems {
+function typeProblems({ type = '', data = {}, metadata }: Secret): FieldErrors {
   const keys = requiredKeys[type] ?? []
   const hasLogin = data['username'] !== undefined || data['password'] !== undefined
   return collect(
@@ -62,12 +62,12 @@ function typeProblems({ type = '', data = {}, metadata }: Secret): Problems {
   )
 }
 
-function validate(secret: Secret): Problems {
+function validate(secret: Secret): FieldErrors {
   const bytes = Object.values(secret.data ?? {}).reduce((sum, text) => sum + base64Bytes(text), 0)
   return [...validateKeys(secret.data, 'data'), ...sizeProblems(bytes, 'data'), ...typeProblems(secret)]
 }
 
-function validateUpdate(next: Secret, previous: Secret): Problems {
+function validateUpdate(next: Secret, previous: Secret): FieldErrors {
   const type = next.type === previous.type ? [] : [invalidValue('type', next.type, 'field is immutable')]
   return [...type, ...validateImmutable(next, previous)]
 }

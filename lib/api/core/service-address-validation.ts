@@ -13,7 +13,7 @@ import {
   checkUnique,
   collect,
   forbidFields,
-  type Problems,
+  type FieldErrors,
   requireText,
 } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue } from '../meta/field-error.ts'
@@ -26,14 +26,14 @@ const families = ['IPv4', 'IPv6']
 const familyPolicies = ['PreferDualStack', 'RequireDualStack', 'SingleStack']
 const at = 'spec.clusterIPs'
 
-export function addressProblems(spec: ServiceSpec): Problems {
+export function addressProblems(spec: ServiceSpec): FieldErrors {
   return collect(
     spec.type === 'ExternalName' ? externalNameProblems(spec) : clusterAddressProblems(spec),
     checkEach('spec.externalIPs', spec.externalIPs, nonSpecialIpProblems),
   )
 }
 
-export function addressChangeProblems(next: Service, previous: Service): Problems {
+export function addressChangeProblems(next: Service, previous: Service): FieldErrors {
   const after = next.spec ?? {}
   const before = previous.spec ?? {}
   if (after.type === 'ExternalName' || before.type === 'ExternalName') return []
@@ -50,7 +50,7 @@ function primaryChangeProblems(
   field: string,
   before: readonly string[] = [],
   after: readonly string[] = [],
-): Problems {
+): FieldErrors {
   const text = `primary ${field === at ? 'clusterIP' : 'ipFamily'} can not be unset`
   if (before.length > 0 && after.length === 0) return [invalidValue(`${field}[0]`, after, text)]
   return before
@@ -62,7 +62,7 @@ function primaryChangeProblems(
     .filter(isDefined)
 }
 
-function externalNameProblems(spec: ServiceSpec): Problems {
+function externalNameProblems(spec: ServiceSpec): FieldErrors {
   const { clusterIP = '', clusterIPs = [], ipFamilies = [], externalName } = spec
   const text = 'may not be set for ExternalName services'
   return collect(
@@ -73,7 +73,7 @@ function externalNameProblems(spec: ServiceSpec): Problems {
   )
 }
 
-function clusterAddressProblems(spec: ServiceSpec): Problems {
+function clusterAddressProblems(spec: ServiceSpec): FieldErrors {
   const own = spec.clusterIP ? [spec.clusterIP] : []
   const addresses = spec.clusterIPs?.length ? spec.clusterIPs : own
   const isHeadless = addresses[0] === 'None' || spec.clusterIP === 'None'
@@ -92,14 +92,14 @@ function clusterAddressProblems(spec: ServiceSpec): Problems {
 }
 
 /** `clusterIP` must equal `clusterIPs[0]`. */
-function syncProblems({ clusterIP = '', clusterIPs = [] }: ServiceSpec): Problems {
+function syncProblems({ clusterIP = '', clusterIPs = [] }: ServiceSpec): FieldErrors {
   if (clusterIP === '' && clusterIPs.length > 0)
     return [invalidValue(at, clusterIPs, 'must be empty when `clusterIP` is not specified')]
   if (clusterIPs[0] === undefined || clusterIPs[0] === clusterIP) return []
   return [invalidValue(at, clusterIPs, 'first value must match `clusterIP`')]
 }
 
-function familyProblems(addresses: readonly string[], { ipFamilies = [] }: ServiceSpec): Problems {
+function familyProblems(addresses: readonly string[], { ipFamilies = [] }: ServiceSpec): FieldErrors {
   const tooMany = addresses.length > 2 && invalidValue(at, addresses, 'may only hold up to 2 values')
   const malformed = checkEach(at, addresses, ipAddressProblems)
   if (malformed.length > 0) return collect(tooMany, malformed)

@@ -11,7 +11,7 @@ import {
   checkText,
   collect,
   forbidFields,
-  type Problems,
+  type FieldErrors,
   requireEnum,
   requireText,
 } from '../meta/field-checks.ts'
@@ -20,7 +20,7 @@ import { ipBlockProblems } from '../meta/ip-validation.ts'
 import { labelProblems } from '../meta/labels.ts'
 import { dns1123LabelProblems, qualifiedNameProblems } from '../meta/names.ts'
 import type { Service, ServicePort, ServiceSpec } from '../types.ts'
-import { protocols, validatePortReference } from './container-validation.ts'
+import { portProtocols, validatePortReference } from './container-validation.ts'
 import { addressChangeProblems, addressProblems } from './service-address-validation.ts'
 
 const types = ['ClusterIP', 'ExternalName', 'LoadBalancer', 'NodePort']
@@ -32,17 +32,17 @@ function isHeadless(spec: ServiceSpec): boolean {
   return spec.clusterIP === 'None'
 }
 
-function portProblems(port: ServicePort, at: string, needsName: boolean): Problems {
+function portProblems(port: ServicePort, at: string, needsName: boolean): FieldErrors {
   return collect(
     (needsName || Boolean(port.name)) && requireText(`${at}.name`, port.name, dns1123LabelProblems),
     checkPort(`${at}.port`, port.port ?? 0),
-    requireEnum(`${at}.protocol`, port.protocol, protocols),
+    requireEnum(`${at}.protocol`, port.protocol, portProtocols),
     port.targetPort !== undefined && validatePortReference(port.targetPort, `${at}.targetPort`),
     checkText(`${at}.appProtocol`, port.appProtocol, qualifiedNameProblems),
   )
 }
 
-function validatePorts(spec: ServiceSpec): Problems {
+function validatePorts(spec: ServiceSpec): FieldErrors {
   const { ports = [], type } = spec
   const seen = new Set<string>()
   const isRepeated = (key: string): boolean => seen.size === seen.add(key).size
@@ -65,7 +65,7 @@ function validatePorts(spec: ServiceSpec): Problems {
   )
 }
 
-function validateAffinity({ sessionAffinity, sessionAffinityConfig: config }: ServiceSpec): Problems {
+function validateAffinity({ sessionAffinity, sessionAffinityConfig: config }: ServiceSpec): FieldErrors {
   const at = 'spec.sessionAffinityConfig'
   const seconds = config?.clientIP?.timeoutSeconds
   const text = `must be greater than 0 and less than ${affinitySecondsMax}`
@@ -81,7 +81,7 @@ function validateAffinity({ sessionAffinity, sessionAffinityConfig: config }: Se
 }
 
 /** Expects a defaulted Service. */
-export function validateService({ spec }: Service, { gates }: Features): Problems {
+export function validateService({ spec }: Service, { gates }: Features): FieldErrors {
   if (spec === undefined) return [required('spec.ports')]
   const newer = gates.PreferSameTrafficDistribution ? ['PreferSameNode', 'PreferSameZone'] : []
   return collect(
@@ -98,7 +98,7 @@ export function validateService({ spec }: Service, { gates }: Features): Problem
 }
 
 /** Fields that clients depend on are immutable for as long as the Service's type uses them. */
-export function validateServiceUpdate(next: Service, previous: Service): Problems {
+export function validateServiceUpdate(next: Service, previous: Service): FieldErrors {
   const after = next.spec ?? {}
   const before = previous.spec ?? {}
   const isBalanced = after.type === 'LoadBalancer' && before.type === 'LoadBalancer'
@@ -128,7 +128,7 @@ export function needsHealthPort({ type, externalTrafficPolicy }: ServiceSpec): b
   return type === 'LoadBalancer' && externalTrafficPolicy === 'Local'
 }
 
-function externalTrafficProblems(spec: ServiceSpec): Problems {
+function externalTrafficProblems(spec: ServiceSpec): FieldErrors {
   const { externalTrafficPolicy: policy, healthCheckNodePort: port = 0 } = spec
   const policyField = 'spec.externalTrafficPolicy'
   const portField = 'spec.healthCheckNodePort'
@@ -142,7 +142,7 @@ function externalTrafficProblems(spec: ServiceSpec): Problems {
 }
 
 /** Validates fields that apply only to type LoadBalancer. */
-function balancerProblems(spec: ServiceSpec): Problems {
+function balancerProblems(spec: ServiceSpec): FieldErrors {
   const { loadBalancerSourceRanges: ranges = [] } = spec
   const text = "may only be used when `type` is 'LoadBalancer'"
   const isBalanced = spec.type === 'LoadBalancer'

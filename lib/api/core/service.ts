@@ -7,7 +7,7 @@
  * Source: kubernetes pkg/apis/core/v1/defaults.go, pkg/registry/core/service/{strategy,storage}.
  */
 import type { Features } from '../features.ts'
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, formatLabels, nameColumn, none } from '../meta/columns.ts'
 import { forbiddenField } from '../meta/field-error.ts'
 import { ipBlockWarnings } from '../meta/ip-validation.ts'
@@ -116,7 +116,7 @@ function portsText({ spec }: Service): string {
   return texts.join(',') || none
 }
 
-const columns: readonly Column<Service>[] = [
+const columns: readonly TableColumn<Service>[] = [
   nameColumn(),
   column('Type', 'How the service is exposed.', ({ spec }) => spec?.type ?? ''),
   column(

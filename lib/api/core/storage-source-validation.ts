@@ -6,10 +6,10 @@
 import {
   checkEnum,
   checkLength,
-  checkRange,
+  checkBounds,
   checkText,
   collect,
-  type Problems,
+  type FieldErrors,
   requireText,
   type TextRule,
 } from '../meta/field-checks.ts'
@@ -63,7 +63,7 @@ function isBlank(value: unknown): boolean {
   return isArray(value) ? value.length === 0 : !value
 }
 
-export function validateStorageSource(at: string, volumeName: string, sources: Sources): Problems {
+export function validateStorageSource(at: string, volumeName: string, sources: Sources): FieldErrors {
   const {
     awsElasticBlockStore,
     azureDisk,
@@ -90,8 +90,8 @@ export function validateStorageSource(at: string, volumeName: string, sources: S
     checkText(`${at}.nfs.path`, nfs?.path, (path) =>
       path.startsWith('/') ? [] : ['must be an absolute path'],
     ),
-    checkRange(`${at}.awsElasticBlockStore.partition`, awsElasticBlockStore?.partition, 0, unitMax),
-    checkRange(`${at}.gcePersistentDisk.partition`, gcePersistentDisk?.partition, 0, unitMax),
+    checkBounds(`${at}.awsElasticBlockStore.partition`, awsElasticBlockStore?.partition, 0, unitMax),
+    checkBounds(`${at}.gcePersistentDisk.partition`, gcePersistentDisk?.partition, 0, unitMax),
     iscsi && iscsiProblems(`${at}.iscsi`, volumeName, iscsi),
     fc && fibreChannelProblems(`${at}.fc`, fc),
     azureDisk && azureDiskProblems(`${at}.azureDisk`, azureDisk),
@@ -124,14 +124,14 @@ export function validateStorageSource(at: string, volumeName: string, sources: S
 }
 
 /** A CSI driver name is a short, case-insensitive DNS subdomain. */
-export function driverNameProblems(field: string, name: string | undefined): Problems {
+export function driverNameProblems(field: string, name: string | undefined): FieldErrors {
   return collect(
     checkLength(field, name, 63),
     requireText(field, name, (text) => dns1123SubdomainProblems(text.toLowerCase())),
   )
 }
 
-function iscsiProblems(at: string, volumeName: string, source: ISCSIVolumeSource): Problems {
+function iscsiProblems(at: string, volumeName: string, source: ISCSIVolumeSource): FieldErrors {
   const rule: TextRule = (name) =>
     /^(iqn\.\d{4}-\d\d\.[-.a-z\d]+:[^,;*&$|\s]+|eui\.[a-z\d]{16}|naa\.[a-z\d]{32})$/i.test(name)
       ? []
@@ -139,7 +139,7 @@ function iscsiProblems(at: string, volumeName: string, source: ISCSIVolumeSource
   return collect(
     checkText(`${at}.iqn`, source.iqn, rule),
     checkText(`${at}.initiatorName`, source.initiatorName, rule),
-    checkRange(`${at}.lun`, source.lun, 0, unitMax),
+    checkBounds(`${at}.lun`, source.lun, 0, unitMax),
     (source.chapAuthDiscovery || source.chapAuthSession) && !source.secretRef && required(`${at}.secretRef`),
     source.initiatorName !== undefined &&
       `${volumeName}:${source.targetPortal}`.length > 64 &&
@@ -151,18 +151,18 @@ function iscsiProblems(at: string, volumeName: string, source: ISCSIVolumeSource
   )
 }
 
-function fibreChannelProblems(at: string, { targetWWNs, wwids, lun }: FCVolumeSource): Problems {
+function fibreChannelProblems(at: string, { targetWWNs, wwids, lun }: FCVolumeSource): FieldErrors {
   return collect(
     !targetWWNs === !wwids &&
       required(`${at}.targetWWNs`, 'must specify either targetWWNs or wwids, but not both'),
     targetWWNs &&
       (lun === undefined
         ? required(`${at}.lun`, 'lun is required if targetWWNs is specified')
-        : checkRange(`${at}.lun`, lun, 0, unitMax)),
+        : checkBounds(`${at}.lun`, lun, 0, unitMax)),
   )
 }
 
-function azureDiskProblems(at: string, { cachingMode, kind, diskURI }: AzureDiskVolumeSource): Problems {
+function azureDiskProblems(at: string, { cachingMode, kind, diskURI }: AzureDiskVolumeSource): FieldErrors {
   const start = kind === 'Managed' ? '/subscriptions/' : 'https://'
   return collect(
     checkEnum(`${at}.cachingMode`, cachingMode, ['None', 'ReadOnly', 'ReadWrite']),

@@ -10,7 +10,7 @@ import type { PersistentVolumeClaim, Pod, Volume } from '../types.ts'
 type NamedPod = Named<Pick<Pod, 'spec'>>
 
 /** The name of the claim that backs a pod volume, if any. */
-export function claimNameOf(pod: NamedPod, volume: Volume): string | undefined {
+export function volumeClaimNameOf(pod: NamedPod, volume: Volume): string | undefined {
   if (volume.persistentVolumeClaim !== undefined) return volume.persistentVolumeClaim.claimName
   return volume.ephemeral === undefined ? undefined : ephemeralClaimName(pod, volume)
 }
@@ -20,8 +20,8 @@ export function ephemeralClaimName(pod: NamedPod, volume: Volume): string {
 }
 
 /** The names of all claims that `pod` uses, in the order of its volumes. */
-export function claimNamesOf(pod: NamedPod): readonly string[] {
-  const names = (pod.spec?.volumes ?? []).map((volume) => claimNameOf(pod, volume))
+export function volumeClaimNamesOf(pod: NamedPod): readonly string[] {
+  const names = (pod.spec?.volumes ?? []).map((volume) => volumeClaimNameOf(pod, volume))
   return [...new Set(names.filter((name) => name !== undefined))]
 }
 

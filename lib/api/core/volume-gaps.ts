@@ -1,10 +1,10 @@
 /** Volume and claim features that are accepted with a warning. See `lib/api/gaps.ts`. */
-import type { Gap } from '../gap.ts'
+import type { FeatureGap } from '../gap.ts'
 import type { KubeObject } from '../kind.ts'
 import { asKind } from '../meta/as-kind.ts'
 import { isArray, isObject, valueAt } from '../meta/json.ts'
 import type { PersistentVolumeSpec } from '../types.ts'
-import { sourcesOf } from './persistent-volume.ts'
+import { volumeSourcesOf } from './persistent-volume.ts'
 import { podIn } from './pod-warnings.ts'
 
 const podVolumeTypes: ReadonlySet<string> = new Set([
@@ -38,11 +38,13 @@ function unmountablePodVolume(object: KubeObject): string | undefined {
 }
 
 function unmountableVolume(object: KubeObject): string | undefined {
-  const type = Object.keys(sourcesOf(volumeSpec(object) ?? {})).find((name) => !persistentTypes.has(name))
+  const type = Object.keys(volumeSourcesOf(volumeSpec(object) ?? {})).find(
+    (name) => !persistentTypes.has(name),
+  )
   return type === undefined ? undefined : `spec.${type}`
 }
 
-export const volumeGaps: readonly Gap[] = [
+export const volumeGaps: readonly FeatureGap[] = [
   {
     what: 'pods: network storage volumes (nfs, iscsi, cephfs, …)',
     instead:

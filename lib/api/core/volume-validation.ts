@@ -8,7 +8,7 @@ import {
   checkText,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireText,
 } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
@@ -28,7 +28,7 @@ import { fieldReferenceProblems, resourceReferenceProblems } from './environment
 import { filePathProblems, localPathProblems } from './path-validation.ts'
 import { validateStorageSource } from './storage-source-validation.ts'
 
-export function validateVolumes(volumes: readonly Volume[] | undefined, field: string): Problems {
+export function validateVolumes(volumes: readonly Volume[] | undefined, field: string): FieldErrors {
   return collect(
     checkUnique(field, volumes, 'name'),
     checkEach(field, volumes, (at, volume) => {
@@ -47,7 +47,7 @@ export function validateVolumes(volumes: readonly Volume[] | undefined, field: s
 }
 
 /** Validates the requested lifetime of a ServiceAccount token. */
-export function tokenLifetimeProblems(field: string, seconds: number | undefined): Problems {
+export function tokenLifetimeProblems(field: string, seconds: number | undefined): FieldErrors {
   if (seconds === undefined) return []
   return collect(
     seconds < 600 && invalidValue(field, seconds, 'may not specify a duration less than 10 minutes'),
@@ -55,7 +55,7 @@ export function tokenLifetimeProblems(field: string, seconds: number | undefined
   )
 }
 
-function sourceProblems(at: string, volume: Volume): Problems {
+function sourceProblems(at: string, volume: Volume): FieldErrors {
   const {
     configMap,
     csi,
@@ -91,17 +91,17 @@ function sourceProblems(at: string, volume: Volume): Problems {
   )
 }
 
-function modeProblems(field: string, mode = 0): Problems {
+function modeProblems(field: string, mode = 0): FieldErrors {
   return mode >= 0 && mode <= 0o777
     ? []
     : [invalidValue(field, mode, 'must be a number between 0 and 0777 (octal), both inclusive')]
 }
 
-function keysProblems(at: string, { name, items }: ConfigMapProjection): Problems {
+function keysProblems(at: string, { name, items }: ConfigMapProjection): FieldErrors {
   return collect(requireText(`${at}.name`, name), checkEach(`${at}.items`, items, itemProblems))
 }
 
-function itemProblems(at: string, { key, path, mode }: KeyToPath): Problems {
+function itemProblems(at: string, { key, path, mode }: KeyToPath): FieldErrors {
   return collect(
     requireText(`${at}.key`, key),
     requireText(`${at}.path`, path, filePathProblems),
@@ -112,7 +112,7 @@ function itemProblems(at: string, { key, path, mode }: KeyToPath): Problems {
 function downwardFileProblems(
   at: string,
   { path, mode, fieldRef, resourceFieldRef }: DownwardAPIVolumeFile,
-): Problems {
+): FieldErrors {
   return collect(
     requireText(`${at}.path`, path, filePathProblems),
     modeProblems(`${at}.mode`, mode),
@@ -123,7 +123,7 @@ function downwardFileProblems(
   )
 }
 
-function projectedProblems(field: string, { sources = [] }: ProjectedVolumeSource): Problems {
+function projectedProblems(field: string, { sources = [] }: ProjectedVolumeSource): FieldErrors {
   const paths = sources.flatMap(
     (source) =>
       (source.secret ?? source.configMap ?? source.downwardAPI)?.items?.map(({ path }) => path) ?? [],
@@ -145,7 +145,7 @@ function projectedProblems(field: string, { sources = [] }: ProjectedVolumeSourc
   )
 }
 
-function claimTemplateProblems(at: string, template: PersistentVolumeClaimTemplate | undefined): Problems {
+function claimTemplateProblems(at: string, template: PersistentVolumeClaimTemplate | undefined): FieldErrors {
   if (template === undefined) return [required(at)]
   const { labels, annotations, ...rest } = template.metadata ?? {}
   return collect(

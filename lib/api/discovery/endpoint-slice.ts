@@ -4,7 +4,7 @@
  * Source: kubernetes pkg/apis/discovery/{v1/defaults,validation/validation}.go.
  */
 import { endpointNameProblems, endpointPortProblems } from '../core/endpoints.ts'
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
 import {
   checkCount,
@@ -12,7 +12,7 @@ import {
   checkText,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireEnum,
 } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
@@ -45,8 +45,8 @@ function prepare(slice: EndpointSlice): EndpointSlice {
   return mapFields(withDefaults(slice, { endpoints: [] }), 'endpoints.*.deprecatedTopology', () => undefined)
 }
 
-function validate({ addressType = '', endpoints, ports }: Partial<EndpointSlice>): Problems {
-  const addressProblems = (at: string, address: string): Problems => {
+function validate({ addressType = '', endpoints, ports }: Partial<EndpointSlice>): FieldErrors {
+  const addressProblems = (at: string, address: string): FieldErrors => {
     if (addressType === 'FQDN') return checkText(at, address, domainNameProblems)
     if (parseIpAddress(address)?.family === addressType) return nonSpecialIpProblems(at, address)
     return [invalidValue(at, address, `must be an ${addressType} address`)]
@@ -84,7 +84,7 @@ function listText(texts: readonly string[]): string {
   return texts.length > shownMax ? `${shown} + ${texts.length - shownMax} more...` : shown
 }
 
-const columns: readonly Column<EndpointSlice>[] = [
+const columns: readonly TableColumn<EndpointSlice>[] = [
   nameColumn(),
   column('AddressType', 'IPv4, IPv6 or FQDN.', ({ addressType }) => addressType ?? ''),
   column('Ports', 'Ports of every endpoint.', ({ ports }) =>
@@ -96,7 +96,7 @@ const columns: readonly Column<EndpointSlice>[] = [
   ageColumn(),
 ]
 
-function hintProblems(at: string, { hints }: Endpoint): Problems {
+function hintProblems(at: string, { hints }: Endpoint): FieldErrors {
   const rules = [
     ['forZones', labelValueProblems],
     ['forNodes', dns1123SubdomainProblems],

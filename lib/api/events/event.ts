@@ -5,13 +5,13 @@
  */
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { eventTtlSeconds, noteBytesMax, referenceText, reportProblems, sourceText } from '../core/event.ts'
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { column, nameColumn } from '../meta/columns.ts'
 import {
   checkLength,
-  checkRange,
+  checkBounds,
   collect,
-  type Problems,
+  type FieldErrors,
   requireEnum,
   requireText,
 } from '../meta/field-checks.ts'
@@ -45,7 +45,7 @@ const fixedFields = [
   'reportingInstance',
 ] as const
 
-function validate(event: EventsV1Event): Problems {
+function validate(event: EventsV1Event): FieldErrors {
   const { series } = event
   return collect(
     requireText('eventTime', event.eventTime),
@@ -53,7 +53,7 @@ function validate(event: EventsV1Event): Problems {
     reportProblems(event, event.regarding?.namespace),
     requireEnum('type', event.type, types),
     checkLength('note', event.note, noteBytesMax),
-    series && checkRange('series.count', series.count ?? 0, 2),
+    series && checkBounds('series.count', series.count ?? 0, 2),
     series && requireText('series.lastObservedTime', series.lastObservedTime),
   )
 }
@@ -64,7 +64,7 @@ function lastSeen(event: EventsV1Event, nowMs: number): string {
 
 const wide = { wide: true }
 
-const columns: readonly Column<EventsV1Event>[] = [
+const columns: readonly TableColumn<EventsV1Event>[] = [
   column('Last Seen', 'Time since this was last seen.', lastSeen),
   column('Type', 'Normal or Warning.', ({ type }) => type ?? ''),
   column('Reason', 'Short, machine-readable reason for the event.', ({ reason }) => reason ?? ''),

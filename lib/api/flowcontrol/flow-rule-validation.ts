@@ -9,7 +9,7 @@ import {
   checkText,
   collect,
   forbidFields,
-  type Problems,
+  type FieldErrors,
   requireText,
 } from '../meta/field-checks.ts'
 import { invalidValue, notSupported, required } from '../meta/field-error.ts'
@@ -19,7 +19,7 @@ const any = '*'
 const verbs = ['get', 'list', 'create', 'update', 'delete', 'deletecollection', 'patch', 'watch', 'proxy']
 const subjectFields = { User: 'user', Group: 'group', ServiceAccount: 'serviceAccount' } as const
 
-export function ruleProblems(at: string, rule: PolicyRulesWithSubjects): Problems {
+export function flowRuleProblems(at: string, rule: PolicyRulesWithSubjects): FieldErrors {
   const { subjects, resourceRules = [], nonResourceRules = [] } = rule
   return collect(
     !subjects?.length && required(`${at}.subjects`, 'subjects must contain at least one value'),
@@ -31,7 +31,7 @@ export function ruleProblems(at: string, rule: PolicyRulesWithSubjects): Problem
   )
 }
 
-function subjectProblems(field: string, subject: Subject): Problems {
+function subjectProblems(field: string, subject: Subject): FieldErrors {
   const own = Object.entries(subjectFields).find(([kind]) => kind === subject.kind)?.[1]
   if (own === undefined) return [notSupported(`${field}.kind`, subject.kind, Object.keys(subjectFields))]
   const at = `${field}.${own}`
@@ -60,20 +60,20 @@ function listProblems(
   list: readonly string[] | undefined,
   field: string,
   texts: { readonly empty: string; readonly others: string },
-): Problems {
+): FieldErrors {
   if (list === undefined || list.length === 0) return [required(field, texts.empty)]
   if (list.length === 1 || !list.includes(any)) return []
   return [invalidValue(field, list, `if '*' is present, must not specify other ${texts.others}`)]
 }
 
-function verbProblems(list: readonly string[], field: string): Problems {
+function verbProblems(list: readonly string[], field: string): FieldErrors {
   const texts = { empty: 'verbs must contain at least one value', others: 'verbs' }
   const problems = listProblems(list, field, texts)
   if (problems.length > 0 || list.includes(any) || list.every((verb) => verbs.includes(verb))) return problems
   return [notSupported(field, list, verbs)]
 }
 
-function resourceProblems(field: string, rule: ResourcePolicyRule): Problems {
+function resourceProblems(field: string, rule: ResourcePolicyRule): FieldErrors {
   const { namespaces = [], clusterScope } = rule
   const named = namespaces.filter((namespace) => namespace !== any)
   return collect(
@@ -95,7 +95,7 @@ function resourceProblems(field: string, rule: ResourcePolicyRule): Problems {
   )
 }
 
-function pathRuleProblems(field: string, rule: NonResourcePolicyRule): Problems {
+function pathRuleProblems(field: string, rule: NonResourcePolicyRule): FieldErrors {
   const urls = `${field}.nonResourceURLs`
   return collect(
     verbProblems(rule.verbs, `${field}.verbs`),

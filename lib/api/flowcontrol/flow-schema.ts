@@ -1,7 +1,7 @@
 /** FlowSchema (flowcontrol.apiserver.k8s.io/v1): assigns requests to a priority level. */
-import { allMetadata, type Column } from '../kind.ts'
+import { allMetadata, type TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
-import { checkEach, checkText, collect, type Problems, requireEnum } from '../meta/field-checks.ts'
+import { checkEach, checkText, collect, type FieldErrors, requireEnum } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -9,7 +9,7 @@ import { dns1123SubdomainProblems } from '../meta/names.ts'
 import { validateConditionTypes } from '../meta/status-validation.ts'
 import type { FlowSchema } from '../types.ts'
 import { flowSchemaObjects, mandatoryNames } from './bootstrap-objects.ts'
-import { ruleProblems } from './flow-rule-validation.ts'
+import { flowRuleProblems } from './flow-rule-validation.ts'
 
 const precedenceDefault = 1000
 const precedenceMax = 10_000
@@ -20,7 +20,7 @@ function setDefaults(schema: FlowSchema): FlowSchema {
   return withFields(schema, { spec: withDefaults(schema.spec, { matchingPrecedence: precedenceDefault }) })
 }
 
-function validate({ metadata: { name = '' }, spec }: FlowSchema): Problems {
+function validate({ metadata: { name = '' }, spec }: FlowSchema): FieldErrors {
   const { matchingPrecedence: precedence = precedenceDefault, distinguisherMethod, rules } = spec ?? {}
   const refusePrecedence = (text: string) => invalidValue('spec.matchingPrecedence', precedence, text)
   const at = 'spec.priorityLevelConfiguration.name'
@@ -34,14 +34,14 @@ function validate({ metadata: { name = '' }, spec }: FlowSchema): Problems {
       refusePrecedence("only the schema named 'exempt' may have matchingPrecedence 1"),
     distinguisherMethod && requireEnum('spec.distinguisherMethod.type', distinguisherMethod.type, methods),
     level ? checkText(at, level, dns1123SubdomainProblems) : required(at, 'must reference a priority level'),
-    checkEach('spec.rules', rules, ruleProblems),
+    checkEach('spec.rules', rules, flowRuleProblems),
     fixed &&
       !deepEqual(fixed.spec, spec) &&
       invalidValue('spec', spec, `spec of '${name}' must equal the fixed value`),
   )
 }
 
-const columns: readonly Column<FlowSchema>[] = [
+const columns: readonly TableColumn<FlowSchema>[] = [
   nameColumn(),
   column(
     'PriorityLevel',

@@ -1,7 +1,7 @@
 /** PriorityLevelConfiguration (flowcontrol.apiserver.k8s.io/v1): a share of the server's concurrency. */
-import { allMetadata, type Column } from '../kind.ts'
+import { allMetadata, type TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
-import { checkEnum, checkRange, collect, type Problems } from '../meta/field-checks.ts'
+import { checkEnum, checkBounds, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -32,7 +32,7 @@ function setSpecDefaults(spec: PriorityLevelConfigurationSpec): PriorityLevelCon
   })
 }
 
-function validate({ metadata: { name = '' }, spec }: PriorityLevelConfiguration): Problems {
+function validate({ metadata: { name = '' }, spec }: PriorityLevelConfiguration): FieldErrors {
   const { type = '', exempt, limited } = spec ?? {}
   const unknown = checkEnum('spec.type', type, ['Exempt', 'Limited'])
   if (unknown.length > 0) return unknown
@@ -67,14 +67,14 @@ interface Shares {
 function shareProblems(
   { nominalConcurrencyShares: shares = 0, lendablePercent }: Shares,
   at: string,
-): Problems {
+): FieldErrors {
   return collect(
     shares < 0 && invalidValue(`${at}.nominalConcurrencyShares`, shares, 'must be a non-negative integer'),
-    checkRange(`${at}.lendablePercent`, lendablePercent, 0, 100),
+    checkBounds(`${at}.lendablePercent`, lendablePercent, 0, 100),
   )
 }
 
-function limitedProblems(limited: LimitedPriorityLevelConfiguration, field: string): Problems {
+function limitedProblems(limited: LimitedPriorityLevelConfiguration, field: string): FieldErrors {
   const { borrowingLimitPercent: percent = 0, limitResponse } = limited
   const { type = '', queuing } = limitResponse ?? {}
   const at = `${field}.limitResponse.queuing`
@@ -93,7 +93,7 @@ function limitedProblems(limited: LimitedPriorityLevelConfiguration, field: stri
   )
 }
 
-function queuingProblems(queuing: QueuingConfiguration, field: string): Problems {
+function queuingProblems(queuing: QueuingConfiguration, field: string): FieldErrors {
   const { queues = 0, handSize = 0, queueLengthLimit = 0 } = queuing
   const problems = Object.entries({ queueLengthLimit, queues, handSize })
     .filter(([, value]) => value <= 0)
@@ -116,7 +116,7 @@ function entropyBits(queues: number, handSize: number): number {
   return Math.ceil(bits)
 }
 
-const columns: readonly Column<PriorityLevelConfiguration>[] = [
+const columns: readonly TableColumn<PriorityLevelConfiguration>[] = [
   nameColumn(),
   column('Type', 'Exempt or Limited.', ({ spec }) => spec?.type ?? ''),
   column('NominalConcurrencyShares', 'Share of the concurrency limit.', ({ spec }) =>

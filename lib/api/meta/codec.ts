@@ -7,8 +7,8 @@
  * Source: k8s.io/apimachinery pkg/runtime/serializer; apiserver pkg/endpoints/handlers.
  */
 import { messageOf } from '../../platform/assert.ts'
-import { decodeText } from '../../platform/encoding/text-encoding.ts'
-import type { Schema } from '../apiextensions/json-schema.ts'
+import { decodeTextFile } from '../../platform/encoding/text-encoding.ts'
+import type { CrdSchema } from '../apiextensions/json-schema.ts'
 import { normalizeResource } from '../apiextensions/prune-and-default.ts'
 import type { KubeObject } from '../kind.ts'
 import { findDuplicateFields, isNestedDeeper, hasDuplicateFields } from './duplicate-fields.ts'
@@ -18,14 +18,14 @@ import { deepClone, isObject, trusted } from './json.ts'
 import { apiVersionOf, parseApiVersion } from './owner.ts'
 import {
   ProtobufError,
-  decodeMessage,
-  encodeMessage,
-  type Envelope,
+  decodeApiMessage,
+  encodeApiMessage,
+  type ProtobufEnvelope,
   openEnvelope,
   sealEnvelope,
 } from './protobuf.ts'
 import type { Definition, GroupVersionKind } from './schema.ts'
-import { definitionByGvk, definitionOf, listMetaName, objectMetaName } from './schema.ts'
+import { definitionByGvk, schemaDefinitionOf, listMetaName, objectMetaName } from './schema.ts'
 import { badRequest, notAcceptable, unsupportedMediaType } from './status.ts'
 import { YamlError, formatYaml, parseYaml } from './yaml.ts'
 
@@ -33,7 +33,7 @@ export const jsonMediaType = 'application/json'
 export const yamlMediaType = 'application/yaml'
 export const protobufMediaType = 'application/vnd.kubernetes.protobuf'
 /** The media types that `decode` and `encode` support. */
-export const mediaTypes: readonly string[] = [jsonMediaType, yamlMediaType, protobufMediaType]
+export const apiMediaTypes: readonly string[] = [jsonMediaType, yamlMediaType, protobufMediaType]
 
 /** How to handle unknown and duplicate fields. */
 export type FieldValidation = 'Ignore' | 'Warn' | 'Strict'
@@ -127,7 +127,7 @@ function parseText(
 ): Parsed {
   try {
     if (mediaType === jsonMediaType) return parseJsonBytes(bytes, wantsDuplicates)
-    return parseJsonInYaml(bytes, wantsDuplicates) ?? parseYaml(decodeText(bytes), nestingMax)
+    return parseJsonInYaml(bytes, wantsDuplicates) ?? parseYaml(decodeTextFile(bytes), nestingMax)
   } catch (error) {
     if (error instanceof YamlError) throw unrecognized(expected, error.message)
     throw unrecognized(expected, `couldn't get version/kind; json parse error: ${messageOf(error)}`)
@@ -171,7 +171,7 @@ function decodeProtobuf(bytes: Uint8Array, expected: GroupVersionKind): KubeObje
     if (definition === undefined) {
       throw unrecognized(expected, `no protobuf message is known for ${apiVersionOf(actual)} ${actual.kind}`)
     }
-    const fields = decodeMessage(envelope.raw, definition)
+    const fields = decodeApiMessage(envelope.raw, definition)
     return trusted<KubeObject>({
       apiVersion: apiVersionOf(actual),
       kind: actual.kind,
@@ -200,12 +200,12 @@ function decodeUntyped(body: Record<string, unknown>): readonly string[] {
       'json: cannot unmarshal string into Go struct field .metadata of type v1.ObjectMeta',
     )
   const name = body['items'] === undefined ? objectMetaName : listMetaName
-  return decodePart(metadata, definitionOf(name), 'metadata')
+  return decodePart(metadata, schemaDefinitionOf(name), 'metadata')
 }
 
 /** The expected type of a body, including the schema for a custom resource. */
 export interface ExpectedKind extends GroupVersionKind {
-  readonly schema?: Schema | undefined
+  readonly schema?: CrdSchema | undefined
   /** The object that the body updates; see `DecodeOptions`. */
   readonly previous?: unknown
 }
@@ -216,7 +216,7 @@ interface FieldsResult {
 }
 
 /** Prunes and defaults a custom resource. */
-function normalizeCustomResource(body: KubeObject, schema: Schema, unknownOfMetadata: readonly string[]) {
+function normalizeCustomResource(body: KubeObject, schema: CrdSchema, unknownOfMetadata: readonly string[]) {
   const unknownFields: string[] = []
   const object = normalizeResource(body, schema, { unknownFields })
   return { object, unknownFields: [...unknownOfMetadata, ...unknownFields.sort()] }
@@ -296,7 +296,7 @@ export function decode(
 ): Decoded {
   const mediaType = mediaTypeOf(contentType) || jsonMediaType
   if (mediaType === protobufMediaType) return { object: decodeProtobuf(bytes, expected), warnings: [] }
-  if (mediaType !== jsonMediaType && mediaType !== yamlMediaType) throw unsupportedMediaType(mediaTypes)
+  if (mediaType !== jsonMediaType && mediaType !== yamlMediaType) throw unsupportedMediaType(apiMediaTypes)
   const parsed = parseText(bytes, mediaType, expected, fieldValidation !== 'Ignore')
   const { object, unknownFields } = decodeObject(parsed.value, expected)
   const isTypedJson = mediaType === jsonMediaType && definitionByGvk(expected) !== undefined
@@ -341,13 +341,13 @@ export function decodeIntent(
   throw badRequest(`failed to create typed patch object (${subject}): ${list}`)
 }
 
-function envelopeOf(value: unknown): Omit<Envelope, 'contentType'> {
+function envelopeOf(value: unknown): Omit<ProtobufEnvelope, 'contentType'> {
   const body = isObject(value) ? value : {}
   const apiVersion = textOf(body['apiVersion'])
   const kind = textOf(body['kind'])
   const definition = definitionByGvk({ kind, ...parseApiVersion(apiVersion) })
   if (definition === undefined) throw notAcceptable([jsonMediaType, yamlMediaType])
-  return { apiVersion, kind, raw: encodeMessage(body, definition) }
+  return { apiVersion, kind, raw: encodeApiMessage(body, definition) }
 }
 
 /** Encodes an object as protobuf, without the envelope. @throws ApiError 406 if the kind has no message */
@@ -365,6 +365,6 @@ export function encode(value: unknown, mediaType: string): Uint8Array {
     case protobufMediaType:
       return sealEnvelope(envelopeOf(value))
     default:
-      throw notAcceptable(mediaTypes)
+      throw notAcceptable(apiMediaTypes)
   }
 }

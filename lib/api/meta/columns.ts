@@ -3,7 +3,7 @@
  *
  * Source: kubernetes pkg/printers/internalversion/printers.go.
  */
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import type { Container, LabelSelector } from '../types.ts'
 import type { HasMetadata } from './owner.ts'
 import { formatLabelSelector } from './selector.ts'
@@ -16,7 +16,7 @@ export const unset = '<unset>'
 export const unknownText = '<unknown>'
 
 interface ColumnOptions {
-  readonly type?: Column<unknown>['type']
+  readonly type?: TableColumn<unknown>['type']
   readonly format?: string
   readonly wide?: boolean
 }
@@ -27,7 +27,7 @@ export function column<T>(
   description: string,
   cell: Cell<T>,
   options: ColumnOptions = {},
-): Column<T> {
+): TableColumn<T> {
   return {
     name,
     type: options.type ?? 'string',
@@ -43,19 +43,19 @@ export function nameColumn<T extends HasMetadata>({
   description = 'Name must be unique within a namespace.',
   wide = false,
   suffix = (_object: T): string => '',
-} = {}): Column<T> {
+} = {}): TableColumn<T> {
   const cell = (object: T) => (object.metadata.name ?? '') + suffix(object)
   return column('Name', description, cell, { format: 'name', wide })
 }
 
-export function ageColumn<T extends HasMetadata>(): Column<T> {
+export function ageColumn<T extends HasMetadata>(): TableColumn<T> {
   const description =
     'CreationTimestamp is a timestamp representing the server time when this object was created.'
   return column('Age', description, (object, nowMs) => age(object.metadata?.creationTimestamp, nowMs))
 }
 
 /** `Created At`, for kinds whose table shows nothing else. */
-export function createdAtColumn<T extends HasMetadata>(): Column<T> {
+export function createdAtColumn<T extends HasMetadata>(): TableColumn<T> {
   const description =
     'CreationTimestamp is a timestamp representing the server time when this object was created.'
   return column('Created At', description, (object) => object.metadata?.creationTimestamp ?? unknownText, {
@@ -64,7 +64,7 @@ export function createdAtColumn<T extends HasMetadata>(): Column<T> {
   })
 }
 
-export function nameAndAge<T extends HasMetadata>(): readonly Column<T>[] {
+export function nameAndAge<T extends HasMetadata>(): readonly TableColumn<T>[] {
   return [nameColumn<T>(), ageColumn<T>()]
 }
 
@@ -72,8 +72,8 @@ export function nameAndAge<T extends HasMetadata>(): readonly Column<T>[] {
 export function workloadColumns<T>(
   containersOf: (object: T) => readonly Container[] | undefined,
   selectorOf?: (object: T) => LabelSelector | undefined,
-): readonly Column<T>[] {
-  const columns: Column<T>[] = [
+): readonly TableColumn<T>[] {
+  const columns: TableColumn<T>[] = [
     column(
       'Containers',
       'Names of each container in the template.',

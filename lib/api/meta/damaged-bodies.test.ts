@@ -1,6 +1,6 @@
 import t from 'tap'
 import { checkDamagedInput } from '../../platform/testing/damage.ts'
-import { decode, encode, mediaTypes } from './codec.ts'
+import { decode, encode, apiMediaTypes } from './codec.ts'
 import { Int64, int64Max } from './int64.ts'
 import { ApiError } from './status.ts'
 
@@ -26,7 +26,7 @@ const pod = {
   },
 }
 
-for (const mediaType of mediaTypes) {
+for (const mediaType of apiMediaTypes) {
   void t.test(
     `a corrupted ${mediaType} body either fails with 400 or yields a servable object`,
     async (t) => {

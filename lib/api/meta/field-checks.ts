@@ -14,12 +14,14 @@ import {
 } from './field-error.ts'
 import { canonicalJson } from './json.ts'
 
-export type Problems = readonly FieldError[]
+export type FieldErrors = readonly FieldError[]
 /** Returns error messages for a string, like the validators in `names.ts`. */
 export type TextRule = (text: string) => readonly string[]
 
 /** Flattens errors and drops falsy entries, so that a rule can be written `isWrong && invalidValue(…)`. */
-export function collect(...findings: readonly (FieldError | Problems | false | undefined)[]): FieldError[] {
+export function collect(
+  ...findings: readonly (FieldError | FieldErrors | false | undefined)[]
+): FieldError[] {
   const problems: FieldError[] = []
   for (const finding of findings) {
     if (!finding) continue
@@ -29,29 +31,42 @@ export function collect(...findings: readonly (FieldError | Problems | false | u
   return problems
 }
 
-export function checkText(field: string, text: string | undefined, rule: TextRule): Problems {
+export function checkText(field: string, text: string | undefined, rule: TextRule): FieldErrors {
   return text === undefined ? [] : rule(text).map((problem) => invalidValue(field, text, problem))
 }
 
-export function requireText(field: string, text: string | undefined, rule?: TextRule): Problems {
+export function requireText(field: string, text: string | undefined, rule?: TextRule): FieldErrors {
   if (!text) return [required(field)]
   return rule ? checkText(field, text, rule) : []
 }
 
-export function checkLength(field: string, text: string | undefined, bytesMax: number): Problems {
+export function checkLength(field: string, text: string | undefined, bytesMax: number): FieldErrors {
   return text !== undefined && Buffer.byteLength(text) > bytesMax ? [tooLong(field, bytesMax)] : []
 }
 
-export function checkEnum(field: string, text: string | undefined, supported: readonly string[]): Problems {
+export function checkEnum(
+  field: string,
+  text: string | undefined,
+  supported: readonly string[],
+): FieldErrors {
   return text === undefined || supported.includes(text) ? [] : [notSupported(field, text, supported)]
 }
 
-export function requireEnum(field: string, text: string | undefined, supported: readonly string[]): Problems {
+export function requireEnum(
+  field: string,
+  text: string | undefined,
+  supported: readonly string[],
+): FieldErrors {
   return text ? checkEnum(field, text, supported) : [required(field)]
 }
 
 /** Both bounds are inclusive. */
-export function checkRange(field: string, value: number | undefined, min: number, max = Infinity): Problems {
+export function checkBounds(
+  field: string,
+  value: number | undefined,
+  min: number,
+  max = Infinity,
+): FieldErrors {
   if (value === undefined || (value >= min && value <= max)) return []
   return [
     invalidValue(
@@ -64,20 +79,20 @@ export function checkRange(field: string, value: number | undefined, min: number
   ]
 }
 
-export function checkPort(field: string, port: number | undefined): Problems {
-  return checkRange(field, port, 1, 65_535)
+export function checkPort(field: string, port: number | undefined): FieldErrors {
+  return checkBounds(field, port, 1, 65_535)
 }
 
 /** Validates each item. `at` is `field[index]`. */
 export function checkEach<T>(
   field: string,
   items: readonly T[] | undefined,
-  check: (at: string, item: T) => Problems,
-): Problems {
+  check: (at: string, item: T) => FieldErrors,
+): FieldErrors {
   return items?.flatMap((item, index) => check(`${field}[${index}]`, item)) ?? []
 }
 
-export function checkCount(field: string, items: readonly unknown[] | undefined, max: number): Problems {
+export function checkCount(field: string, items: readonly unknown[] | undefined, max: number): FieldErrors {
   return items !== undefined && items.length > max ? [tooMany(field, items.length, max)] : []
 }
 
@@ -86,7 +101,7 @@ export function checkUnique<T>(
   field: string,
   items: readonly T[] | undefined,
   key?: keyof T & string,
-): Problems {
+): FieldErrors {
   if (items === undefined || items.length < 2) return []
   const seen = new Set<string>()
   return checkEach(field, items, (at, item) => {
@@ -105,7 +120,7 @@ export function forbidFields<T>(
   object: T | undefined,
   names: readonly (keyof T & string)[],
   why: string,
-): Problems {
+): FieldErrors {
   return names
     .filter((name) => object?.[name] !== undefined)
     .map((name) => forbiddenField(`${at}.${name}`, why))

@@ -13,8 +13,8 @@ import { readNumber } from './json-text.ts'
 import { isArray, isObject } from './json.ts'
 import { canonicalAmount, formatQuantity, parseQuantity, QuantityError } from './quantity.ts'
 import type { Definition, FieldSchema, ScalarKind, TypeSchema } from './schema.ts'
-import { definitionOf } from './schema.ts'
-import { formatTime, isValidTime, parseTime } from './time.ts'
+import { schemaDefinitionOf } from './schema.ts'
+import { formatApiTime, isValidTime, parseApiTime } from './time.ts'
 
 /** A type mismatch, which rejects the whole object. The message matches Go's decoder. */
 export class FieldTypeError extends Error {
@@ -164,14 +164,14 @@ const microTimeForm = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z$/
 
 /** Normalizes a Time to UTC with whole seconds. */
 function wholeSeconds(text: string): string {
-  return timeForm.test(text) ? text : formatTime(parseTime(text) ?? 0)
+  return timeForm.test(text) ? text : formatApiTime(parseApiTime(text) ?? 0)
 }
 
 /** Normalizes a MicroTime to UTC with six fractional digits. */
 function wholeMicroseconds(text: string): string {
   if (microTimeForm.test(text)) return text
   const digits = (/\.(\d+)/.exec(text)?.[1] ?? '').padEnd(6, '0').slice(0, 6)
-  return `${formatTime(parseTime(text) ?? 0).slice(0, -1)}.${digits}Z`
+  return `${formatApiTime(parseApiTime(text) ?? 0).slice(0, -1)}.${digits}Z`
 }
 
 function decodeQuantityText(value: unknown): string {
@@ -266,7 +266,7 @@ function decodeValue(value: unknown, type: TypeSchema, location: Location, conte
   switch (type.kind) {
     case 'struct': {
       if (!isObject(value)) return mismatch(value, type, location)
-      decodeStruct(value, definitionOf(type.name), location, context)
+      decodeStruct(value, schemaDefinitionOf(type.name), location, context)
       return value
     }
     case 'list':
@@ -286,7 +286,7 @@ function isLegacyValue(value: unknown, { kind }: TypeSchema, { previous }: Conte
   if (previous === undefined) return false
   if (kind === 'int64') return Number.isInteger(value) && !isInteger(value) && contains(previous, value)
   if ((kind !== 'time' && kind !== 'microTime') || typeof value !== 'string') return false
-  return !isValidTime(value) && parseTime(value) !== undefined && contains(previous, value)
+  return !isValidTime(value) && parseApiTime(value) !== undefined && contains(previous, value)
 }
 
 function contains(tree: unknown, leaf: unknown): boolean {

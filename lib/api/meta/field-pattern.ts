@@ -5,7 +5,7 @@
 import { memoize } from '../../platform/collections/memoize.ts'
 import { fieldOf, isArray, isObject, mapList, trusted, withFields } from './json.ts'
 
-export interface FoundField {
+export interface MatchedField {
   /** As in validation errors: `spec.volumes[2].image`. */
   readonly field: string
   readonly value: unknown
@@ -16,9 +16,9 @@ const stepsOf = memoize((pattern): readonly (readonly string[])[] =>
   pattern.split('.').map((step) => step.split('|')),
 )
 
-export function findFields(object: unknown, pattern: string): readonly FoundField[] {
+export function findFields(object: unknown, pattern: string): readonly MatchedField[] {
   const steps = stepsOf(pattern)
-  const found: FoundField[] = []
+  const found: MatchedField[] = []
   const visit = (value: unknown, depth: number, field: string): void => {
     const names = steps[depth]
     if (names === undefined) found.push({ field, value })

@@ -89,10 +89,13 @@ export function setOfPaths(paths: readonly (readonly string[])[]): FieldSet {
 }
 
 /** Lists all paths in key order, parents before children. */
-export function pathsOf(set: FieldSet, prefix: readonly string[] = []): readonly (readonly string[])[] {
+export function fieldSetPaths(set: FieldSet, prefix: readonly string[] = []): readonly (readonly string[])[] {
   const own = set.isMember ? [prefix] : []
   const keys = [...set.children.keys()].sort()
-  return [...own, ...keys.flatMap((key) => pathsOf(set.children.get(key) ?? emptySet, [...prefix, key]))]
+  return [
+    ...own,
+    ...keys.flatMap((key) => fieldSetPaths(set.children.get(key) ?? emptySet, [...prefix, key])),
+  ]
 }
 
 /** Parses the `fieldsV1` format. */

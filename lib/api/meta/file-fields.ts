@@ -17,7 +17,7 @@ export function listAt(value: unknown, at: string): readonly unknown[] {
   return value
 }
 
-export function textAt(value: unknown, at: string, mayBeEmpty = false): string {
+export function fileTextAt(value: unknown, at: string, mayBeEmpty = false): string {
   if (typeof value === 'string' && (mayBeEmpty || value !== '')) return value
   throw new Error(`${at}: must be a string`)
 }

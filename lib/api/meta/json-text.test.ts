@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { decode, encode, jsonMediaType, mediaTypes, parseJson } from './codec.ts'
+import { decode, encode, jsonMediaType, apiMediaTypes, parseJson } from './codec.ts'
 import { int64Max, int64Min } from './int64.ts'
 import { parseJsonText, stringifyJson } from './json-text.ts'
 import { deepClone, deepEqual } from './json.ts'
@@ -15,7 +15,7 @@ void t.test('every int64 round-trips in every media type', async (t) => {
     const { object } = decode(encode(deepClone(sent), mediaType), mediaType, pod)
     return stringifyJson(object['spec']) === spec && deepEqual(object, sent)
   }
-  const property = fc.property(fc.bigInt(int64Min, int64Max), fc.constantFrom(...mediaTypes), survives)
+  const property = fc.property(fc.bigInt(int64Min, int64Max), fc.constantFrom(...apiMediaTypes), survives)
   t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 500 }))
 })
 

@@ -11,7 +11,7 @@
  * Source: apimachinery pkg/util/managedfields; structured-merge-diff merge/update.go.
  */
 import { isDefined } from '../../platform/narrowing.ts'
-import type { Schema } from '../apiextensions/json-schema.ts'
+import type { CrdSchema } from '../apiextensions/json-schema.ts'
 import type { KubeObject } from '../kind.ts'
 import type { ManagedFieldsEntry, ObjectMeta } from '../types.ts'
 import type { FieldSet } from './field-set.ts'
@@ -28,13 +28,13 @@ import {
   unionSets,
 } from './field-set.ts'
 import { withFields } from './json.ts'
-import { formatTime, parseTime } from './time.ts'
+import { formatApiTime, parseApiTime } from './time.ts'
 import { compareValues, typedRoot } from './typed-value.ts'
 
 export type ManagerOperation = 'Apply' | 'Update'
 
 /** A parsed managedFields entry. */
-export interface Manager {
+export interface ManagerEntry {
   readonly manager: string
   readonly operation: ManagerOperation
   readonly apiVersion: string
@@ -78,9 +78,9 @@ export function withoutUnmanaged(set: FieldSet, definition?: string, subresource
 }
 
 /** Parses an object's managedFields, skipping malformed entries. */
-export function managersOf(object: { readonly metadata: ObjectMeta }): readonly Manager[] {
+export function managersOf(object: { readonly metadata: ObjectMeta }): readonly ManagerEntry[] {
   return (object.metadata.managedFields ?? [])
-    .map((entry): Manager | undefined => {
+    .map((entry): ManagerEntry | undefined => {
       if (entry.operation !== 'Apply' && entry.operation !== 'Update') return undefined
       const fields = parseFieldSet(entry.fieldsV1)
       if (isEmptySet(fields)) return undefined
@@ -100,17 +100,17 @@ function compareTexts(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
 }
 
-function compareManagers(a: Manager, b: Manager): number {
+function compareManagers(a: ManagerEntry, b: ManagerEntry): number {
   return (
     compareTexts(a.operation, b.operation) ||
-    (parseTime(a.time) ?? 0) - (parseTime(b.time) ?? 0) ||
+    (parseApiTime(a.time) ?? 0) - (parseApiTime(b.time) ?? 0) ||
     compareTexts(a.manager, b.manager) ||
     compareTexts(a.apiVersion, b.apiVersion) ||
     compareTexts(a.subresource, b.subresource)
   )
 }
 
-function entryOf(manager: Manager): ManagedFieldsEntry {
+function entryOf(manager: ManagerEntry): ManagedFieldsEntry {
   return {
     manager: manager.manager,
     operation: manager.operation,
@@ -122,7 +122,7 @@ function entryOf(manager: Manager): ManagedFieldsEntry {
   }
 }
 
-function foldOldest(managers: readonly Manager[]): readonly Manager[] {
+function foldOldest(managers: readonly ManagerEntry[]): readonly ManagerEntry[] {
   const updates = managers.filter((manager) => manager.operation === 'Update').sort(compareManagers)
   const surplus = updates.length - updateManagersMax
   if (surplus <= 0) return managers
@@ -136,7 +136,7 @@ function foldOldest(managers: readonly Manager[]): readonly Manager[] {
 
 export function withManagers<T extends { readonly metadata: ObjectMeta }>(
   object: T,
-  managers: readonly Manager[],
+  managers: readonly ManagerEntry[],
 ): T {
   const kept = foldOldest(managers.filter((manager) => !isEmptySet(manager.fields)))
   const entries = [...kept].sort(compareManagers).map(entryOf)
@@ -145,7 +145,7 @@ export function withManagers<T extends { readonly metadata: ObjectMeta }>(
 }
 
 /** Identifies the field manager of a request. */
-export interface Writer {
+export interface FieldWriter {
   readonly manager: string
   readonly apiVersion: string
   /** Empty for the main resource. */
@@ -155,8 +155,8 @@ export interface Writer {
 
 /** Compares manager identity, ignoring the time, the fields and, for Apply, the API version. */
 export function isSameManager(
-  a: Pick<Manager, 'manager' | 'operation' | 'apiVersion' | 'subresource'>,
-  b: Pick<Manager, 'manager' | 'operation' | 'apiVersion' | 'subresource'>,
+  a: Pick<ManagerEntry, 'manager' | 'operation' | 'apiVersion' | 'subresource'>,
+  b: Pick<ManagerEntry, 'manager' | 'operation' | 'apiVersion' | 'subresource'>,
 ): boolean {
   return (
     a.manager === b.manager &&
@@ -172,13 +172,13 @@ function isResetRequest(object: KubeObject): boolean {
   return entries !== undefined && entries.length === 1 && Object.keys(entries[0] ?? {}).length === 0
 }
 
-function startingManagers(live: KubeObject | undefined, next: KubeObject): readonly Manager[] {
+function startingManagers(live: KubeObject | undefined, next: KubeObject): readonly ManagerEntry[] {
   const own = managersOf(next)
   if (own.length > 0) return own
   return live === undefined ? [] : managersOf(live)
 }
 
-export interface UpdateOptions extends Writer {
+export interface UpdateOptions extends FieldWriter {
   /** Undefined on create. */
   readonly live: KubeObject | undefined
   /** The object to store, with managedFields as the client sent them. */
@@ -186,7 +186,7 @@ export interface UpdateOptions extends Writer {
   /** The kind's definition; undefined for custom resources. */
   readonly definition: string | undefined
   /** The schema of a custom resource. */
-  readonly schema?: Schema | undefined
+  readonly schema?: CrdSchema | undefined
 }
 
 /**
@@ -213,8 +213,8 @@ export function updateManagedFields({
   )
   const removed = withoutUnmanaged(comparison.removed)
   const self = { operation: 'Update' as const, ...writer }
-  const updated: Manager[] = []
-  let known: Manager | undefined
+  const updated: ManagerEntry[] = []
+  let known: ManagerEntry | undefined
   for (const manager of managers) {
     if (isSameManager(manager, self)) known = manager
     else {
@@ -231,7 +231,7 @@ export function updateManagedFields({
       operation: 'Update',
       apiVersion: writer.apiVersion,
       subresource: writer.subresource,
-      time: isUnchanged ? known?.time : formatTime(writer.nowMs),
+      time: isUnchanged ? known?.time : formatApiTime(writer.nowMs),
       fields,
     })
   }

@@ -6,14 +6,14 @@
 import type { Features } from '../features.ts'
 import type { Kind, KubeObject } from '../kind.ts'
 import type { OwnerReference } from '../types.ts'
-import { checkEach, checkText, collect, type Problems, requireText } from './field-checks.ts'
+import { checkEach, checkText, collect, type FieldErrors, requireText } from './field-checks.ts'
 import { invalidValue, required } from './field-error.ts'
 import { annotationProblems, labelProblems } from './labels.ts'
 import { nameProblems, qualifiedNameProblems } from './names.ts'
 
 const standardFinalizers = ['kubernetes', 'orphan', 'foregroundDeletion']
 
-export function metadataProblems(kind: Kind, { metadata }: KubeObject, features: Features): Problems {
+export function metadataProblems(kind: Kind, { metadata }: KubeObject, features: Features): FieldErrors {
   const isRelaxed = kind.nameFormat === 'service' && features.gates.RelaxedServiceNameValidation
   const format = isRelaxed ? 'label' : kind.nameFormat
   const { name, finalizers = [] } = metadata
@@ -45,7 +45,7 @@ export function finalizerProblems(name: string): readonly string[] {
     : ['name is neither a standard finalizer name nor is it fully qualified']
 }
 
-function ownerProblems(field: string, owners: readonly OwnerReference[]): Problems {
+function ownerProblems(field: string, owners: readonly OwnerReference[]): FieldErrors {
   const controllers = owners.filter(({ controller }) => controller).map(({ kind, name }) => `${kind}/${name}`)
   return collect(
     checkEach(field, owners, (at, owner) =>

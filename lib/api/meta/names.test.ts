@@ -17,7 +17,7 @@ import {
   portNameProblems,
   qualifiedNameProblems,
 } from './names.ts'
-import { age, formatTime, humanDuration, parseTime } from './time.ts'
+import { age, formatApiTime, humanDuration, parseApiTime } from './time.ts'
 
 const long = (length: number) => 'a'.repeat(length)
 
@@ -136,7 +136,7 @@ void t.test('ages have at most three significant digits', (t) => {
   ]
   for (const [ms, text] of cases) t.equal(humanDuration(ms), text)
   t.equal(age(undefined, 0), '<unknown>')
-  t.equal(formatTime(parseTime('2026-01-02T03:04:05+01:00') ?? 0), '2026-01-02T02:04:05Z')
-  t.equal(parseTime('2026-13-02T03:04:05Z'), undefined)
+  t.equal(formatApiTime(parseApiTime('2026-01-02T03:04:05+01:00') ?? 0), '2026-01-02T02:04:05Z')
+  t.equal(parseApiTime('2026-13-02T03:04:05Z'), undefined)
   t.end()
 })

@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../platform/testing/runs.ts'
-import { catalog } from '../catalog.ts'
+import { kindCatalog } from '../catalog.ts'
 import { definitionArbitrary } from '../testing/schema-arbitrary.ts'
 import { decodeFields } from './field-decoding.ts'
 import { deepClone, deepEqual } from './json.ts'
-import { ProtobufError, decodeMessage, encodeMessage, openEnvelope, sealEnvelope } from './protobuf.ts'
-import { definitionByGvk, definitionOf } from './schema.ts'
+import { ProtobufError, decodeApiMessage, encodeApiMessage, openEnvelope, sealEnvelope } from './protobuf.ts'
+import { definitionByGvk, schemaDefinitionOf } from './schema.ts'
 
 const others = [
   { group: 'policy', version: 'v1', kind: 'Eviction' },
@@ -19,7 +19,7 @@ const others = [
 ]
 
 void t.test('every kind round-trips through protobuf and the JSON decoder', (t) => {
-  for (const gvk of [...catalog, ...others]) {
+  for (const gvk of [...kindCatalog, ...others]) {
     const definition = definitionByGvk(gvk)
     if (definition === undefined) {
       t.fail(`no definition of ${gvk.kind}`)
@@ -29,8 +29,8 @@ void t.test('every kind round-trips through protobuf and the JSON decoder', (t) 
       () =>
         fc.assert(
           fc.property(definitionArbitrary(definition), (object) => {
-            const bytes = encodeMessage(object, definition)
-            if (!deepEqual(decodeMessage(bytes, definition), object)) return false
+            const bytes = encodeApiMessage(object, definition)
+            if (!deepEqual(decodeApiMessage(bytes, definition), object)) return false
             const copy = deepClone(object)
             return decodeFields(copy, definition).length === 0 && deepEqual(copy, object)
           }),
@@ -43,15 +43,15 @@ void t.test('every kind round-trips through protobuf and the JSON decoder', (t) 
 })
 
 void t.test('truncated or corrupted input either decodes or fails cleanly', (t) => {
-  const definition = definitionOf('io.k8s.api.core.v1.Pod')
+  const definition = schemaDefinitionOf('io.k8s.api.core.v1.Pod')
   fc.assert(
     fc.property(definitionArbitrary(definition), fc.nat(), fc.nat({ max: 255 }), (object, offset, byte) => {
-      const bytes = encodeMessage(object, definition).slice()
+      const bytes = encodeApiMessage(object, definition).slice()
       if (bytes.length === 0) return true
       bytes[offset % bytes.length] = byte
       for (const broken of [bytes, bytes.subarray(0, offset % bytes.length)]) {
         try {
-          decodeMessage(broken, definition)
+          decodeApiMessage(broken, definition)
         } catch (error) {
           if (!(error instanceof ProtobufError)) return false
         }

@@ -15,8 +15,8 @@ import { parseJsonText, stringifyJson } from './json-text.ts'
 import { isArray, isObject, setField } from './json.ts'
 import { canonicalAmount } from './quantity.ts'
 import type { Definition, Embedded, FieldSchema, ScalarKind, TypeSchema } from './schema.ts'
-import { definitionOf, jsonSchemaPropsName } from './schema.ts'
-import { parseTime } from './time.ts'
+import { schemaDefinitionOf, jsonSchemaPropsName } from './schema.ts'
+import { parseApiTime } from './time.ts'
 
 type MutableObject = Record<string, unknown>
 
@@ -202,7 +202,7 @@ function readScalar(reader: ProtoReader, kind: ScalarKind): unknown {
 function readValue(reader: ProtoReader, type: TypeSchema): unknown {
   switch (type.kind) {
     case 'struct':
-      return readDelimited(reader, (inner) => readMessage(inner, layoutOf(definitionOf(type.name)), {}))
+      return readDelimited(reader, (inner) => readMessage(inner, layoutOf(schemaDefinitionOf(type.name)), {}))
     case 'list':
       // A list used as a map value is wrapped in a message with the items in field 1, as in ExtraValue.
       return readDelimited(reader, (inner) => {
@@ -301,7 +301,7 @@ function readMessage(reader: ProtoReader, layout: Layout, object: MutableObject)
 }
 
 /** @throws ProtobufError if the input is truncated or does not match the definition */
-export function decodeMessage(bytes: Uint8Array, definition: Definition): Record<string, unknown> {
+export function decodeApiMessage(bytes: Uint8Array, definition: Definition): Record<string, unknown> {
   try {
     return readMessage(new ProtoReader(bytes), layoutOf(definition), {})
   } catch (error) {
@@ -343,7 +343,7 @@ function writeInteger(writer: ProtoWriter, number: number, value: unknown): void
 }
 
 function writeTime(writer: ProtoWriter, text: string): void {
-  const ms = parseTime(text)
+  const ms = parseApiTime(text)
   if (ms === undefined) return
   const seconds = Math.floor(ms / 1000)
   const fraction = /\.(\d+)/.exec(text)?.[1]
@@ -408,7 +408,9 @@ function writeValue(writer: ProtoWriter, number: number, type: TypeSchema, value
   switch (type.kind) {
     case 'struct':
       if (isObject(value)) {
-        writeDelimited(writer, number, () => writeMessage(writer, layoutOf(definitionOf(type.name)), value))
+        writeDelimited(writer, number, () =>
+          writeMessage(writer, layoutOf(schemaDefinitionOf(type.name)), value),
+        )
       }
       return
     case 'list':
@@ -458,7 +460,7 @@ function writeMessage(
 }
 
 /** Fields that are not in the definition are omitted. */
-export function encodeMessage(
+export function encodeApiMessage(
   object: { readonly [key: string]: unknown },
   definition: Definition,
 ): Uint8Array {
@@ -473,7 +475,7 @@ export function encodeMessage(
 const magic = Uint8Array.of(0x6b, 0x38, 0x73, 0x00)
 
 /** `runtime.Unknown`: raw bytes and their type. */
-export interface Envelope {
+export interface ProtobufEnvelope {
   readonly apiVersion: string
   readonly kind: string
   readonly raw: Uint8Array
@@ -486,7 +488,7 @@ export function isEnvelope(bytes: Uint8Array): boolean {
 }
 
 /** @throws ProtobufError if the envelope is malformed */
-export function openEnvelope(bytes: Uint8Array): Envelope {
+export function openEnvelope(bytes: Uint8Array): ProtobufEnvelope {
   if (!isEnvelope(bytes))
     throw new ProtobufError(
       'provided data does not appear to be a protobuf message, expected prefix [107 56 115 0]',
@@ -525,7 +527,7 @@ const itemsNumber = 2
 export const envelopeEnd = Uint8Array.of(0x1a, 0, 0x22, 0)
 
 /** Wraps a message in an envelope. */
-export function sealEnvelope(envelope: Omit<Envelope, 'contentType'>): Uint8Array {
+export function sealEnvelope(envelope: Omit<ProtobufEnvelope, 'contentType'>): Uint8Array {
   return writeEnvelope(envelope, 0, envelopeEnd)
 }
 
@@ -533,7 +535,7 @@ export function sealEnvelope(envelope: Omit<Envelope, 'contentType'>): Uint8Arra
  * Encodes the start of a list, up to its first item. The caller appends the items, which take `itemsBytes`
  * including their headers, and then `envelopeEnd`.
  */
-export function listStart(envelope: Omit<Envelope, 'contentType'>, itemsBytes: number): Uint8Array {
+export function listStart(envelope: Omit<ProtobufEnvelope, 'contentType'>, itemsBytes: number): Uint8Array {
   return writeEnvelope(envelope, itemsBytes, new Uint8Array(0))
 }
 
@@ -545,7 +547,7 @@ export function listItemHeader(sizeBytes: number): Uint8Array {
 }
 
 function writeEnvelope(
-  { apiVersion, kind, raw }: Omit<Envelope, 'contentType'>,
+  { apiVersion, kind, raw }: Omit<ProtobufEnvelope, 'contentType'>,
   moreBytes: number,
   end: Uint8Array,
 ): Uint8Array {

@@ -218,7 +218,7 @@ export function findDefinition(name: string): Definition | undefined {
 }
 
 /** @throws Error for an unknown name, which indicates a bug in the caller */
-export function definitionOf(name: string): Definition {
+export function schemaDefinitionOf(name: string): Definition {
   const definition = findDefinition(name)
   if (definition === undefined) throw new Error(`schema: no definition ${name}`)
   return definition

@@ -21,7 +21,8 @@ export interface Requirement {
 
 /**
  * A compiled selector. All requirements must match, so a selector without requirements matches every object.
- * `nothing` marks the selector that matches no object, which cannot be expressed as a list of requirements.
+ * `nothingSelector` marks the selector that matches no object, which cannot be expressed as a list of
+ * requirements.
  */
 export interface Selector {
   readonly requirements: readonly Requirement[]
@@ -41,7 +42,7 @@ export class SelectorError extends Error {
 /** Matches every object. */
 export const everything: Selector = { requirements: [] }
 /** Matches no object. */
-export const nothing: Selector = { requirements: [], nothing: true }
+export const nothingSelector: Selector = { requirements: [], nothing: true }
 
 function newRequirement(key: string, operator: SelectorOperator, values: readonly string[]): Requirement {
   const problems = qualifiedNameProblems(key)
@@ -195,7 +196,7 @@ const operators = lookupTable<SelectorOperator>({
  * @throws SelectorError
  */
 export function labelSelectorFrom(selector: LabelSelector | undefined | null): Selector {
-  if (selector === undefined || selector === null) return nothing
+  if (selector === undefined || selector === null) return nothingSelector
   const requirements = Object.entries(selector.matchLabels ?? {}).map(([key, value]) =>
     newRequirement(key, '=', [value]),
   )
@@ -290,8 +291,8 @@ function formatRequirement({ key, operator, values }: Requirement): string {
 }
 
 /**
- * The inverse of `parseLabelSelector`, except for the selector `nothing`. It has no syntax and is formatted
- * as '', which would be parsed as `everything`.
+ * The inverse of `parseLabelSelector`, except for the selector `nothingSelector`. It has no syntax and is
+ * formatted as '', which would be parsed as `everything`.
  */
 export function formatSelector(selector: Selector): string {
   return selector.requirements.map(formatRequirement).join(',')

@@ -7,11 +7,11 @@ import type { Condition, LoadBalancerIngress } from '../types.ts'
 import {
   checkEach,
   checkEnum,
-  checkRange,
+  checkBounds,
   checkText,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireEnum,
   requireText,
   type TextRule,
@@ -57,7 +57,7 @@ export function validateCounts({
 }
 
 /** Validates a load balancer's ingress addresses. */
-export function validateBalancerStatus(ingress: readonly LoadBalancerIngress[] | undefined): Problems {
+export function validateBalancerStatus(ingress: readonly LoadBalancerIngress[] | undefined): FieldErrors {
   return checkEach('status.loadBalancer.ingress', ingress, (at, { ip, ipMode, hostname }) =>
     collect(
       ip !== undefined && ipAddressProblems(`${at}.ip`, ip),
@@ -75,7 +75,7 @@ export function validateBalancerStatus(ingress: readonly LoadBalancerIngress[] |
 /** Condition types must be unique. */
 export function validateConditionTypes(
   conditions: readonly { readonly type?: string | undefined }[] | undefined,
-): Problems {
+): FieldErrors {
   return collect(
     checkUnique('status.conditions', conditions, 'type'),
     checkEach('status.conditions', conditions, (at, { type }) => requireText(`${at}.type`, type)),
@@ -86,7 +86,7 @@ export function validateConditionTypes(
 export function validateConditions(
   conditions: readonly Condition[] | undefined,
   field = 'status.conditions',
-): Problems {
+): FieldErrors {
   const reasonProblems: TextRule = (reason) =>
     /^[A-Za-z]([\w,:]*\w)?$/.test(reason)
       ? []
@@ -97,7 +97,7 @@ export function validateConditions(
       collect(
         requireText(`${at}.type`, condition.type, qualifiedNameProblems),
         requireEnum(`${at}.status`, condition.status, ['False', 'True', 'Unknown']),
-        checkRange(`${at}.observedGeneration`, condition.observedGeneration, 0),
+        checkBounds(`${at}.observedGeneration`, condition.observedGeneration, 0),
         requireText(`${at}.lastTransitionTime`, condition.lastTransitionTime),
         requireText(`${at}.reason`, condition.reason, reasonProblems),
       ),

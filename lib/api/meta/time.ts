@@ -9,15 +9,15 @@
 const pattern = /^\d{4}-\d\d-\d\d[Tt]\d\d:\d\d:\d\d(?:\.\d+)?(?:[Zz]|[+-]\d\d:\d\d)$/
 
 /** Parses RFC 3339, truncating to milliseconds. Returns undefined for invalid input. */
-export function parseTime(text: string | undefined): number | undefined {
+export function parseApiTime(text: string | undefined): number | undefined {
   if (text === undefined || !pattern.test(text)) return undefined
   const ms = Date.parse(text.includes('.') ? text.replace(/(\.\d{3})\d+/, '$1') : text)
   return Number.isNaN(ms) ? undefined : ms
 }
 
-/** True for an RFC 3339 time that Go accepts. `parseTime` also reads February 30 and 24:00. */
+/** True for an RFC 3339 time that Go accepts. `parseApiTime` also reads February 30 and 24:00. */
 export function isValidTime(text: string): boolean {
-  if (parseTime(text) === undefined || text[10] === 't' || text.endsWith('z') || text.startsWith('24', 11))
+  if (parseApiTime(text) === undefined || text[10] === 't' || text.endsWith('z') || text.startsWith('24', 11))
     return false
   const date = text.slice(0, 10)
   return Number(date.slice(8)) <= 28 || isoText(Date.parse(date)).startsWith(date)
@@ -29,7 +29,7 @@ function isoText(ms: number): string {
 }
 
 /** `2026-11-21T06:05:10Z`. */
-export function formatTime(ms: number): string {
+export function formatApiTime(ms: number): string {
   return `${isoText(ms).slice(0, 19)}Z`
 }
 
@@ -63,7 +63,7 @@ export function humanDuration(ms: number): string {
 
 /** Formats the time elapsed since a timestamp, or `<unknown>`. */
 export function age(since: string | undefined, nowMs: number): string {
-  const ms = parseTime(since)
+  const ms = parseApiTime(since)
   return ms === undefined ? '<unknown>' : humanDuration(nowMs - ms)
 }
 

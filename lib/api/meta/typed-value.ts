@@ -9,7 +9,7 @@
  */
 import { memoize } from '../../platform/collections/memoize.ts'
 import { isDefined } from '../../platform/narrowing.ts'
-import { fieldSchema, metaFields, ownProperty, type Schema } from '../apiextensions/json-schema.ts'
+import { fieldSchema, metaFields, ownProperty, type CrdSchema } from '../apiextensions/json-schema.ts'
 import type { FieldSet } from './field-set.ts'
 import { emptySet, formatPath, isEmptySet, leafSet } from './field-set.ts'
 import { withOwnedZeros } from './go-form.ts'
@@ -30,13 +30,13 @@ export interface Typed {
   readonly type: TypeSchema | undefined
   readonly field: FieldSchema | undefined
   /** For custom resources, the schema to use instead of `type`. */
-  readonly custom?: Schema | undefined
+  readonly custom?: CrdSchema | undefined
   /** True for a whole resource, whose metadata is implicitly ObjectMeta. */
   readonly isResource?: boolean
 }
 
 /** The root type of an object, from a built-in definition or a CRD schema. Untyped if neither is given. */
-export function typedRoot(definition: string | undefined, custom?: Schema): Typed {
+export function typedRoot(definition: string | undefined, custom?: CrdSchema): Typed {
   if (custom !== undefined) return { ...customType(custom), isResource: true }
   return {
     type: definition === undefined ? undefined : { kind: 'struct', name: definition },
@@ -54,7 +54,7 @@ function shapeOfList(field: FieldSchema | undefined, type: TypeSchema & { kind: 
   return field?.listType === 'set' ? { kind: 'set' } : atomic
 }
 
-function customType(schema: Schema | undefined): Typed {
+function customType(schema: CrdSchema | undefined): Typed {
   return {
     type: undefined,
     field: undefined,
@@ -63,7 +63,7 @@ function customType(schema: Schema | undefined): Typed {
   }
 }
 
-function customShape(value: unknown, schema: Schema): Shape {
+function customShape(value: unknown, schema: CrdSchema): Shape {
   if (isObject(value)) return schema['x-kubernetes-map-type'] === 'atomic' ? atomic : granular
   const listType = isArray(value) ? schema['x-kubernetes-list-type'] : undefined
   if (listType === 'set') return { kind: 'set' }
@@ -211,13 +211,13 @@ export function atomicParts(value: unknown, typed: Typed, path: readonly string[
 }
 
 /** The fields that a value sets: leaves, empty maps, map keys, and the items of associative lists. */
-export function fieldsOf(value: unknown, typed: Typed): FieldSet {
+export function fieldSetOf(value: unknown, typed: Typed): FieldSet {
   const shape = shapeOf(value, typed)
   if (shape.kind === 'atomic') return leafSet
   const children = childrenOf(value, typed, shape)
   const sets = new Map<string, FieldSet>()
   for (const [element, child] of children) {
-    const set = fieldsOf(child.value, child.typed)
+    const set = fieldSetOf(child.value, child.typed)
     collect(sets, element, set.isMember || isDeclared(typed, element) ? set : { ...set, isMember: true })
   }
   return { isMember: shape.kind === 'map' && children.size === 0, children: sets }
@@ -367,7 +367,7 @@ export function removeFields(
     const held = kept?.children.get(element)
     if (!own) return part
     const isGone = isDeclared(typed, element)
-      ? !held && !isEmptySet(fieldsOf(part, partType))
+      ? !held && !isEmptySet(fieldSetOf(part, partType))
       : own.isMember && !held?.isMember
     return isGone ? undefined : removeFields(part, own, held, partType)
   }

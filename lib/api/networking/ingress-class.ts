@@ -6,7 +6,7 @@ import {
   checkText,
   collect,
   forbidFields,
-  type Problems,
+  type FieldErrors,
   requireEnum,
   requireText,
 } from '../meta/field-checks.ts'
@@ -15,7 +15,7 @@ import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { dns1123LabelProblems, domainPathProblems } from '../meta/names.ts'
 import type { IngressClass, IngressClassParametersReference } from '../types.ts'
-import { referenceProblems } from './reference-validation.ts'
+import { typedReferenceProblems } from './reference-validation.ts'
 
 const controllerLengthMax = 250
 
@@ -27,7 +27,7 @@ function setDefaults(ingressClass: IngressClass): IngressClass {
   })
 }
 
-function validate({ spec = {} }: IngressClass): Problems {
+function validate({ spec = {} }: IngressClass): FieldErrors {
   return collect(
     checkLength('spec.controller', spec.controller, controllerLengthMax),
     requireText('spec.controller', spec.controller, domainPathProblems),
@@ -35,12 +35,12 @@ function validate({ spec = {} }: IngressClass): Problems {
   )
 }
 
-function validateParameters(parameters: IngressClassParametersReference): Problems {
+function validateParameters(parameters: IngressClassParametersReference): FieldErrors {
   const at = 'spec.parameters'
   const { scope, namespace } = parameters
   const why = `\`parameters.scope\` is set to '${scope}'`
   return collect(
-    referenceProblems(parameters, at),
+    typedReferenceProblems(parameters, at),
     requireEnum(`${at}.scope`, scope, ['Cluster', 'Namespace']),
     scope === 'Cluster' && forbidFields(at, parameters, ['namespace'], why),
     scope === 'Namespace' && namespace === undefined && required(`${at}.namespace`, why),

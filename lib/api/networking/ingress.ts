@@ -4,7 +4,7 @@
  * Source: kubernetes pkg/apis/networking/validation/validation.go, printers.go (printIngress).
  */
 import type { Features } from '../features.ts'
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
 import {
   checkEach,
@@ -12,7 +12,7 @@ import {
   checkPort,
   checkText,
   collect,
-  type Problems,
+  type FieldErrors,
   requireText,
 } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
@@ -27,14 +27,14 @@ import {
   wildcardProblems,
 } from '../meta/names.ts'
 import type { HTTPIngressPath, Ingress, IngressBackend, IngressRule, IngressTLS } from '../types.ts'
-import { referenceProblems } from './reference-validation.ts'
+import { typedReferenceProblems } from './reference-validation.ts'
 
 const pathTypes = ['Exact', 'ImplementationSpecific', 'Prefix']
 
-function validateBackend(backend: IngressBackend | undefined, at: string, features: Features): Problems {
+function validateBackend(backend: IngressBackend | undefined, at: string, features: Features): FieldErrors {
   const { service, resource } = backend ?? {}
   if (service && resource) return [invalidValue(at, '', 'cannot set both resource and service backends')]
-  if (resource) return referenceProblems(resource, `${at}.resource`)
+  if (resource) return typedReferenceProblems(resource, `${at}.resource`)
   if (!service) return [invalidValue(at, '', 'resource or service backend is required')]
   const { name = '', number = 0 } = service.port ?? {}
   const nameRule = features.gates.RelaxedServiceNameValidation ? dns1123LabelProblems : dns1035LabelProblems
@@ -63,7 +63,7 @@ function validatePath(
   { pathType, path = '', backend }: HTTPIngressPath,
   at: string,
   features: Features,
-): Problems {
+): FieldErrors {
   return collect(
     pathType
       ? checkEnum(`${at}.pathType`, pathType, pathTypes)
@@ -79,14 +79,14 @@ function hostProblems(host: string): readonly string[] {
   return host.includes('*') ? wildcardProblems(host) : dns1123SubdomainProblems(host)
 }
 
-function validateTls(at: string, { hosts, secretName }: IngressTLS): Problems {
+function validateTls(at: string, { hosts, secretName }: IngressTLS): FieldErrors {
   return collect(
     checkEach(`${at}.hosts`, hosts, (field, host) => checkText(field, host, hostProblems)),
     checkText(`${at}.secretName`, secretName || undefined, dns1123SubdomainProblems),
   )
 }
 
-function validateRule({ host = '', http }: IngressRule, at: string, features: Features): Problems {
+function validateRule({ host = '', http }: IngressRule, at: string, features: Features): FieldErrors {
   return collect(
     parseIpAddress(host) && invalidValue(`${at}.host`, host, 'must be a DNS name, not an IP address'),
     checkText(`${at}.host`, host || undefined, hostProblems),
@@ -95,7 +95,7 @@ function validateRule({ host = '', http }: IngressRule, at: string, features: Fe
   )
 }
 
-function validate({ spec = {} }: Ingress, features: Features): Problems {
+function validate({ spec = {} }: Ingress, features: Features): FieldErrors {
   return collect(
     spec.defaultBackend
       ? validateBackend(spec.defaultBackend, 'spec.defaultBackend', features)
@@ -107,7 +107,7 @@ function validate({ spec = {} }: Ingress, features: Features): Problems {
   )
 }
 
-function validateCreate(ingress: Ingress): Problems {
+function validateCreate(ingress: Ingress): FieldErrors {
   const annotation = ingress.metadata.annotations?.['kubernetes.io/ingress.class']
   const name = ingress.spec?.ingressClassName
   if (annotation === undefined || name === undefined || annotation === name) return []
@@ -126,7 +126,7 @@ function hostsText({ spec }: Ingress): string {
     : hosts.join(',') || '*'
 }
 
-const columns: readonly Column<Ingress>[] = [
+const columns: readonly TableColumn<Ingress>[] = [
   nameColumn(),
   column(
     'Class',

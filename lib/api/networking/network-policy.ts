@@ -3,9 +3,9 @@
  *
  * Source: pkg/apis/networking.
  */
-import { protocols, validatePortReference } from '../core/container-validation.ts'
+import { portProtocols, validatePortReference } from '../core/container-validation.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import { checkEach, checkEnum, checkPort, collect, type Problems } from '../meta/field-checks.ts'
+import { checkEach, checkEnum, checkPort, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { isStrictlyInside, parseIpBlock } from '../meta/ip-address.ts'
 import { ipBlockProblems, ipBlockWarnings } from '../meta/ip-validation.ts'
@@ -42,10 +42,10 @@ function setDefaults(policy: NetworkPolicy): NetworkPolicy {
   })
 }
 
-function portProblems(at: string, { protocol = '', port, endPort }: NetworkPolicyPort): Problems {
+function portProblems(at: string, { protocol = '', port, endPort }: NetworkPolicyPort): FieldErrors {
   const end = (text: string) => endPort !== undefined && invalidValue(`${at}.endPort`, endPort, text)
   return collect(
-    checkEnum(`${at}.protocol`, protocol, protocols),
+    checkEnum(`${at}.protocol`, protocol, portProtocols),
     typeof port !== 'number' &&
       end(`may not be specified when \`port\` is ${port === undefined ? 'not specified' : 'non-numeric'}`),
     port !== undefined && validatePortReference(port, `${at}.port`),
@@ -54,7 +54,10 @@ function portProblems(at: string, { protocol = '', port, endPort }: NetworkPolic
   )
 }
 
-function peerProblems(at: string, { ipBlock, namespaceSelector, podSelector }: NetworkPolicyPeer): Problems {
+function peerProblems(
+  at: string,
+  { ipBlock, namespaceSelector, podSelector }: NetworkPolicyPeer,
+): FieldErrors {
   const hasSelector = namespaceSelector !== undefined || podSelector !== undefined
   return collect(
     !ipBlock && !hasSelector && required(at, 'must specify a peer'),
@@ -65,7 +68,7 @@ function peerProblems(at: string, { ipBlock, namespaceSelector, podSelector }: N
   )
 }
 
-function blockProblems({ cidr, except }: IPBlock, field: string): Problems {
+function blockProblems({ cidr, except }: IPBlock, field: string): FieldErrors {
   if (!cidr) return [required(`${field}.cidr`)]
   const outer = parseIpBlock(cidr)
   if (outer === undefined) return ipBlockProblems(`${field}.cidr`, cidr)
@@ -76,7 +79,7 @@ function blockProblems({ cidr, except }: IPBlock, field: string): Problems {
   })
 }
 
-function validate({ spec = {} }: NetworkPolicy): Problems {
+function validate({ spec = {} }: NetworkPolicy): FieldErrors {
   const { policyTypes: types = [] } = spec
   return collect(
     validateLabelSelector(spec.podSelector, 'spec.podSelector'),

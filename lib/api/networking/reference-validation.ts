@@ -3,13 +3,13 @@
  *
  * Source: pkg/apis/networking/validation.
  */
-import { checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { checkText, collect, type FieldErrors, requireText } from '../meta/field-checks.ts'
 import { dns1123SubdomainProblems, pathSegmentProblems } from '../meta/names.ts'
 
-export function referenceProblems(
+export function typedReferenceProblems(
   reference: { readonly apiGroup?: string | undefined; readonly kind: string; readonly name: string },
   at: string,
-): Problems {
+): FieldErrors {
   return collect(
     checkText(`${at}.apiGroup`, reference.apiGroup, dns1123SubdomainProblems),
     requireText(`${at}.kind`, reference.kind, pathSegmentProblems),

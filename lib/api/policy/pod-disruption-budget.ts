@@ -2,9 +2,9 @@
  * PodDisruptionBudget (policy/v1): how many pods may be evicted at once. Source: pkg/apis/policy/validation.
  */
 import { shareProblems } from '../apps/workload-validation.ts'
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import { checkEnum, collect, type Problems } from '../meta/field-checks.ts'
+import { checkEnum, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { invalidValue } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
@@ -15,7 +15,7 @@ const evictionPolicies = ['AlwaysAllow', 'IfHealthyBudget']
 
 const zeroStatus = { disruptionsAllowed: 0, currentHealthy: 0, desiredHealthy: 0, expectedPods: 0 }
 
-function validate({ spec = {} }: PodDisruptionBudget): Problems {
+function validate({ spec = {} }: PodDisruptionBudget): FieldErrors {
   const { minAvailable, maxUnavailable } = spec
   return collect(
     minAvailable !== undefined &&
@@ -28,7 +28,7 @@ function validate({ spec = {} }: PodDisruptionBudget): Problems {
   )
 }
 
-const columns: readonly Column<PodDisruptionBudget>[] = [
+const columns: readonly TableColumn<PodDisruptionBudget>[] = [
   nameColumn(),
   column('Min Available', 'Minimum number of available pods.', ({ spec }) =>
     String(spec?.minAvailable ?? 'N/A'),

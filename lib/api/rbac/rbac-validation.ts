@@ -3,9 +3,9 @@
  *
  * Source: kubernetes pkg/apis/rbac/{v1/defaults,validation/validation}.go.
  */
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import { checkEach, checkEnum, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { checkEach, checkEnum, collect, type FieldErrors, requireText } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual, mapList, withFields } from '../meta/json.ts'
 import { dns1123SubdomainProblems, pathSegmentProblems } from '../meta/names.ts'
@@ -22,7 +22,7 @@ export interface BindingLike {
 }
 
 /** Non-resource URLs are allowed only if `isCluster` is set. */
-export function validateRules(rules: readonly PolicyRule[] | undefined, isCluster: boolean): Problems {
+export function validateRules(rules: readonly PolicyRule[] | undefined, isCluster: boolean): FieldErrors {
   return checkEach('rules', rules, (at, rule: Partial<PolicyRule>) => {
     const { verbs = [], apiGroups = [], resources = [], resourceNames = [], nonResourceURLs = [] } = rule
     const hasUrls = nonResourceURLs.length > 0
@@ -55,7 +55,7 @@ export function setBindingDefaults<B extends BindingLike>(binding: B): B {
   })
 }
 
-function validateSubject(subject: Partial<RbacV1Subject>, at: string, isNamespaced: boolean): Problems {
+function validateSubject(subject: Partial<RbacV1Subject>, at: string, isNamespaced: boolean): FieldErrors {
   const { kind = '', name, apiGroup = '', namespace } = subject
   if (kind === 'ServiceAccount')
     return collect(
@@ -71,7 +71,7 @@ function validateSubject(subject: Partial<RbacV1Subject>, at: string, isNamespac
 }
 
 /** A namespaced binding may refer to either a Role or a ClusterRole. */
-export function validateBinding({ roleRef, subjects }: BindingLike, isNamespaced: boolean): Problems {
+export function validateBinding({ roleRef, subjects }: BindingLike, isNamespaced: boolean): FieldErrors {
   return collect(
     checkEnum('roleRef.apiGroup', roleRef?.apiGroup ?? '', [rbacGroup]),
     checkEnum('roleRef.kind', roleRef?.kind ?? '', isNamespaced ? ['ClusterRole', 'Role'] : ['ClusterRole']),
@@ -81,7 +81,7 @@ export function validateBinding({ roleRef, subjects }: BindingLike, isNamespaced
 }
 
 /** `roleRef` is immutable. */
-export function validateBindingUpdate(next: BindingLike, previous: BindingLike): Problems {
+export function validateBindingUpdate(next: BindingLike, previous: BindingLike): FieldErrors {
   if (deepEqual(next.roleRef, previous.roleRef)) return []
   return [invalidValue('roleRef', next.roleRef, 'cannot change roleRef')]
 }
@@ -96,7 +96,7 @@ function subjectsText(kind: string): (binding: BindingLike) => string {
 
 const wide = { wide: true }
 
-export function bindingColumns<B extends BindingLike>(): readonly Column<B>[] {
+export function bindingColumns<B extends BindingLike>(): readonly TableColumn<B>[] {
   return [
     nameColumn(),
     column(

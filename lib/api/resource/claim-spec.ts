@@ -9,11 +9,11 @@ import {
   checkEach,
   checkEnum,
   checkLength,
-  checkRange,
+  checkBounds,
   checkText,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireEnum,
   requireText,
 } from '../meta/field-checks.ts'
@@ -71,7 +71,7 @@ export function claimSpecProblems(
   field: string,
   { devices = {} }: ResourceClaimSpec,
   features: Features,
-): Problems {
+): FieldErrors {
   const at = `${field}.devices`
   const { requests, constraints, config } = devices
   return collect(
@@ -85,7 +85,7 @@ export function claimSpecProblems(
       constraints,
       (path, { requests: names, matchAttribute, distinctAttribute }) =>
         collect(
-          referenceProblems(`${path}.requests`, names, devices),
+          requestReferenceProblems(`${path}.requests`, names, devices),
           matchAttribute === undefined &&
             distinctAttribute === undefined &&
             required(path, 'one of "matchAttribute" or "distinctAttribute" is required'),
@@ -95,7 +95,7 @@ export function claimSpecProblems(
         ),
     ),
     checkEach(`${at}.config`, config, (path, one) =>
-      collect(referenceProblems(`${path}.requests`, one.requests, devices), configProblems(path, one)),
+      collect(requestReferenceProblems(`${path}.requests`, one.requests, devices), configProblems(path, one)),
     ),
   )
 }
@@ -104,7 +104,7 @@ function requestProblems(
   at: string,
   { name, exactly, firstAvailable = [] }: DeviceRequest,
   features: Features,
-): Problems {
+): FieldErrors {
   const text = 'exactly one of `exactly` or `firstAvailable` is required'
   const field = `${at}.firstAvailable`
   return collect(
@@ -123,7 +123,7 @@ function requestProblems(
   )
 }
 
-function exactProblems(at: string, request: ExactDeviceRequest, features: Features): Problems {
+function exactProblems(at: string, request: ExactDeviceRequest, features: Features): FieldErrors {
   const { allocationMode, count } = request
   return collect(
     requireText(`${at}.deviceClassName`, request.deviceClassName, dns1123SubdomainProblems),
@@ -132,12 +132,12 @@ function exactProblems(at: string, request: ExactDeviceRequest, features: Featur
     allocationMode === 'All'
       ? count !== undefined &&
           invalidValue(`${at}.count`, count, "must not be specified when allocationMode is 'All'")
-      : checkRange(`${at}.count`, count, 1),
+      : checkBounds(`${at}.count`, count, 1),
     checkEach(`${at}.tolerations`, request.tolerations, tolerationProblems),
   )
 }
 
-function tolerationProblems(at: string, { key, operator, value, effect }: DeviceToleration): Problems {
+function tolerationProblems(at: string, { key, operator, value, effect }: DeviceToleration): FieldErrors {
   return collect(
     checkText(`${at}.key`, key, qualifiedNameProblems),
     requireEnum(`${at}.operator`, operator, ['Equal', 'Exists']),
@@ -150,7 +150,7 @@ function tolerationProblems(at: string, { key, operator, value, effect }: Device
   )
 }
 
-export function configProblems(at: string, { opaque }: DeviceClassConfiguration): Problems {
+export function configProblems(at: string, { opaque }: DeviceClassConfiguration): FieldErrors {
   if (!opaque) return [required(`${at}.opaque`)]
   return collect(
     requireText(`${at}.opaque.driver`, opaque.driver, driverProblems),
@@ -160,17 +160,17 @@ export function configProblems(at: string, { opaque }: DeviceClassConfiguration)
   )
 }
 
-export function rawObjectProblems(field: string, value: unknown): Problems {
+export function rawObjectProblems(field: string, value: unknown): FieldErrors {
   if (typeof value !== 'object' || Array.isArray(value))
     return [invalidValue(field, '<value omitted>', 'must be a valid JSON object')]
   return checkLength(field, stringifyJson(value), parameterBytesMax)
 }
 
-export function referenceProblems(
+export function requestReferenceProblems(
   field: string,
   names: readonly string[] | undefined,
   claim: DeviceClaim,
-): Problems {
+): FieldErrors {
   return collect(
     checkCount(field, names, claimDevicesMax),
     checkUnique(field, names),
@@ -178,7 +178,11 @@ export function referenceProblems(
   )
 }
 
-export function requestNameProblems(field: string, text: string, { requests = [] }: DeviceClaim): Problems {
+export function requestNameProblems(
+  field: string,
+  text: string,
+  { requests = [] }: DeviceClaim,
+): FieldErrors {
   const isKnown = requests.some(
     ({ name, firstAvailable }) =>
       name === text || firstAvailable?.some((alternative) => `${name}/${alternative.name}` === text),

@@ -2,7 +2,7 @@
 import type { Features } from '../features.ts'
 import { isExtended } from '../core/resource-validation.ts'
 import { ageColumn, nameColumn } from '../meta/columns.ts'
-import { checkCount, checkEach, collect, type Problems } from '../meta/field-checks.ts'
+import { checkCount, checkEach, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { invalidValue } from '../meta/field-error.ts'
 import { withDefaults } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -19,7 +19,7 @@ function isExtendedResource(name: string): boolean {
   )
 }
 
-function validate({ spec }: DeviceClass, features: Features): Problems {
+function validate({ spec }: DeviceClass, features: Features): FieldErrors {
   const name = spec.extendedResourceName
   return collect(
     selectorProblems('spec.selectors', spec.selectors, features),

@@ -8,11 +8,11 @@ import { CompileError } from '../cel/errors.ts'
 import { readSemver } from '../cel/library/amounts.ts'
 import { quantityType, readQuantity } from '../cel/library/quantities.ts'
 import { semverFunctions } from '../cel/portability.ts'
-import { compile, costPerCallMax, type Program } from '../cel/program.ts'
+import { compile, costPerCallMax, type CelProgram } from '../cel/program.ts'
 import { bool, dyn, int, mapOf, objectOf, opaque, string } from '../cel/types.ts'
 import { CelMap, type CelValue, fromJson, type MapKey } from '../cel/values.ts'
 import type { Features } from '../features.ts'
-import { checkCount, checkEach, checkLength, collect, type Problems } from '../meta/field-checks.ts'
+import { checkCount, checkEach, checkLength, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import type { Device, DeviceAttribute, DeviceSelector } from '../types.ts'
 import { qualify } from './names.ts'
@@ -28,7 +28,7 @@ const deviceType = objectOf('kubernetes.DRADevice', {
 })
 
 /** @throws CompileError */
-export function compileSelector(expression: string): Program {
+export function compileSelector(expression: string): CelProgram {
   const extensions = ['cel.bind', ...semverFunctions]
   return compile(expression, {
     variables: new Map([['device', deviceType]]),
@@ -74,7 +74,7 @@ export function selectorProblems(
   field: string,
   selectors: readonly DeviceSelector[] | undefined,
   features: Features,
-): Problems {
+): FieldErrors {
   return collect(
     checkCount(field, selectors, selectorsMax),
     checkEach(field, selectors, (at, { cel }) =>
@@ -85,7 +85,7 @@ export function selectorProblems(
   )
 }
 
-function expressionProblems(field: string, expression: string, features: Features): Problems {
+function expressionProblems(field: string, expression: string, features: Features): FieldErrors {
   const tooLong = checkLength(field, expression, expressionBytesMax)
   if (tooLong.length > 0) return tooLong
   try {

@@ -12,7 +12,7 @@ import {
   checkText,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireEnum,
   requireText,
 } from '../meta/field-checks.ts'
@@ -41,7 +41,7 @@ const countersMax = 32
 
 type Placement = Pick<ResourceSliceSpec, 'nodeName' | 'nodeSelector' | 'allNodes' | 'perDeviceNodeSelection'>
 
-export function deviceProblems(at: string, device: Device, hasOwnPlacement: boolean): Problems {
+export function deviceProblems(at: string, device: Device, hasOwnPlacement: boolean): FieldErrors {
   const { attributes = {}, capacity = {}, taints, consumesCounters } = device
   const count = Object.keys(attributes).length + Object.keys(capacity).length
   return collect(
@@ -97,7 +97,7 @@ export function deviceProblems(at: string, device: Device, hasOwnPlacement: bool
 }
 
 /** Requires exactly one of the fields that say which nodes can use a slice or a device. */
-export function placementProblems(at: string, placement: Placement): Problems {
+export function placementProblems(at: string, placement: Placement): FieldErrors {
   const given = placementsOf(placement)
   const text = 'exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required'
   return collect(
@@ -117,7 +117,7 @@ function placementsOf(placement: Placement): readonly (keyof Placement)[] {
   )
 }
 
-export function counterProblems(field: string, counters: object | undefined): Problems {
+export function counterProblems(field: string, counters: object | undefined): FieldErrors {
   const names = Object.keys(counters ?? {})
   return collect(
     names.length === 0 && required(field),
@@ -129,7 +129,7 @@ export function counterProblems(field: string, counters: object | undefined): Pr
 export function bindingConditionProblems(
   at: string,
   device: Pick<Device, 'bindingConditions' | 'bindingFailureConditions'>,
-): Problems {
+): FieldErrors {
   const lists = ['bindingConditions', 'bindingFailureConditions'] as const
   return lists.flatMap((list, index) => {
     const field = `${at}.${list}`
@@ -153,7 +153,7 @@ export function bindingConditionProblems(
   })
 }
 
-function attributeProblems(at: string, attribute: DeviceAttribute): Problems {
+function attributeProblems(at: string, attribute: DeviceAttribute): FieldErrors {
   const { bool, int, string, version } = attribute
   return collect(
     [bool, int, string, version].filter((value) => value !== undefined).length !== 1 &&
@@ -170,7 +170,7 @@ function nanoOf(quantity: string | number | undefined): bigint {
   return tryParseQuantity(quantity)?.nano ?? 0n
 }
 
-function policyProblems(at: string, policy: CapacityRequestPolicy, capacity: bigint): Problems {
+function policyProblems(at: string, policy: CapacityRequestPolicy, capacity: bigint): FieldErrors {
   const { validValues = [], validRange } = policy
   if (validValues.length === 0 && !validRange) return []
   if (validValues.length > 0 && validRange)
@@ -205,7 +205,7 @@ function rangeProblems(
   range: CapacityRequestPolicyRange,
   byDefault: bigint,
   capacity: bigint,
-): Problems {
+): FieldErrors {
   if (range.min === undefined) return [required(`${at}.min`, 'required when validRange is defined')]
   const min = nanoOf(range.min)
   const step = nanoOf(range.step)

@@ -2,7 +2,7 @@
  * The names of drivers, pools, devices and attributes, and the well-known names of dynamic resource
  * allocation.
  */
-import { checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { checkText, collect, type FieldErrors, requireText } from '../meta/field-checks.ts'
 import { invalidValue } from '../meta/field-error.ts'
 import { dns1123LabelProblems, dns1123SubdomainProblems } from '../meta/names.ts'
 
@@ -41,7 +41,7 @@ export function poolProblems(name: string): readonly string[] {
     : name.split('/').flatMap(dns1123SubdomainProblems)
 }
 
-export function deviceNameProblems(at: string, { driver, pool, device }: DeviceName): Problems {
+export function deviceNameProblems(at: string, { driver, pool, device }: DeviceName): FieldErrors {
   return collect(
     requireText(`${at}.driver`, driver, driverProblems),
     requireText(`${at}.pool`, pool, poolProblems),
@@ -58,7 +58,7 @@ export function attributeNameProblems(name: string): readonly string[] {
   ]
 }
 
-export function qualifiedAttributeProblems(field: string, name: string | undefined): Problems {
+export function qualifiedAttributeProblems(field: string, name: string | undefined): FieldErrors {
   if (name === undefined || name.includes('/')) return checkText(field, name, attributeNameProblems)
   return [
     invalidValue(field, name, 'a fully qualified name must be a domain and a name separated by a slash'),

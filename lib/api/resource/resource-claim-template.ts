@@ -2,7 +2,7 @@
 import type { Features } from '../features.ts'
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { ageColumn, nameColumn } from '../meta/columns.ts'
-import { collect, forbidFields, type Problems } from '../meta/field-checks.ts'
+import { collect, forbidFields, type FieldErrors } from '../meta/field-checks.ts'
 import { withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { annotationProblems, labelProblems } from '../meta/labels.ts'
@@ -25,7 +25,7 @@ const notCopied: readonly (keyof ObjectMeta)[] = [
   'uid',
 ]
 
-function validate({ spec: { metadata, spec } }: ResourceClaimTemplate, features: Features): Problems {
+function validate({ spec: { metadata, spec } }: ResourceClaimTemplate, features: Features): FieldErrors {
   return collect(
     labelProblems(metadata?.labels, 'spec.metadata.labels'),
     annotationProblems(metadata?.annotations, 'spec.metadata.annotations'),

@@ -10,7 +10,7 @@ import {
   checkText,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireEnum,
   requireText,
 } from '../meta/field-checks.ts'
@@ -31,7 +31,7 @@ import {
   claimSpecProblems,
   configProblems,
   rawObjectProblems,
-  referenceProblems,
+  requestReferenceProblems,
   requestNameProblems,
   setClaimSpecDefaults,
 } from './claim-spec.ts'
@@ -72,7 +72,7 @@ function shareIdProblems(id: string): readonly string[] {
   return /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/.test(id) ? [] : ['must be a UUID in lower case']
 }
 
-function validateStatusUpdate({ metadata, spec, status = {} }: Claim, previous: Claim): Problems {
+function validateStatusUpdate({ metadata, spec, status = {} }: Claim, previous: Claim): FieldErrors {
   const { allocation, reservedFor = [], devices } = status
   const before = previous.status ?? {}
   const isAdded = reservedFor.some(({ uid }) => !before.reservedFor?.some((known) => known.uid === uid))
@@ -107,7 +107,7 @@ function allocationProblems(
   at: string,
   { devices = {}, nodeSelector }: AllocationResult,
   claim: DeviceClaim,
-): Problems {
+): FieldErrors {
   return collect(
     checkCount(`${at}.devices.results`, devices.results, claimDevicesMax),
     checkEach(`${at}.devices.results`, devices.results, (field, result) =>
@@ -122,7 +122,7 @@ function allocationProblems(
     checkEach(`${at}.devices.config`, devices.config, (field, config) =>
       collect(
         requireEnum(`${field}.source`, config.source, ['FromClaim', 'FromClass']),
-        referenceProblems(`${field}.requests`, config.requests, claim),
+        requestReferenceProblems(`${field}.requests`, config.requests, claim),
         configProblems(field, config),
       ),
     ),
@@ -133,7 +133,7 @@ function allocationProblems(
 function deviceStatusProblems(
   at: string,
   { conditions, data, networkData = {}, shareID }: AllocatedDeviceStatus,
-): Problems {
+): FieldErrors {
   const network = `${at}.networkData`
   return collect(
     checkText(`${at}.shareID`, shareID, shareIdProblems),

@@ -4,10 +4,10 @@ import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import {
   checkCount,
   checkEach,
-  checkRange,
+  checkBounds,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireText,
 } from '../meta/field-checks.ts'
 import { invalidValue } from '../meta/field-error.ts'
@@ -20,7 +20,7 @@ import { driverProblems, poolProblems } from './names.ts'
 
 export const sliceDevicesMax = 128
 
-function validate({ spec }: ResourceSlice): Problems {
+function validate({ spec }: ResourceSlice): FieldErrors {
   const { pool, devices, sharedCounters, nodeSelector } = spec
   const isAdvanced = devices?.some(
     ({ taints, consumesCounters }) => taints?.length || consumesCounters?.length,
@@ -28,8 +28,8 @@ function validate({ spec }: ResourceSlice): Problems {
   return collect(
     requireText('spec.driver', spec.driver, driverProblems),
     requireText('spec.pool.name', pool.name, poolProblems),
-    checkRange('spec.pool.resourceSliceCount', pool.resourceSliceCount, 1),
-    checkRange('spec.pool.generation', pool.generation, 0),
+    checkBounds('spec.pool.resourceSliceCount', pool.resourceSliceCount, 1),
+    checkBounds('spec.pool.generation', pool.generation, 0),
     placementProblems('spec', spec),
     nodeSelector &&
       nodeSelector.nodeSelectorTerms?.length !== 1 &&

@@ -3,9 +3,9 @@
  *
  * Source: pkg/apis/scheduling.
  */
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import { checkEnum, collect, type Problems } from '../meta/field-checks.ts'
+import { checkEnum, collect, type FieldErrors } from '../meta/field-checks.ts'
 import { forbiddenField } from '../meta/field-error.ts'
 import { withDefaults } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -20,7 +20,7 @@ export const systemPriorities: Readonly<Record<string, number>> = {
 }
 const preemptionPolicies = ['Never', 'PreemptLowerPriority']
 
-function validate({ metadata, value = 0, preemptionPolicy = '' }: Partial<PriorityClass>): Problems {
+function validate({ metadata, value = 0, preemptionPolicy = '' }: Partial<PriorityClass>): FieldErrors {
   const name = metadata?.name ?? ''
   const isSystem = systemPriorities[name] === value
   const reserved = "priority class names with 'system-' prefix are reserved for system use only"
@@ -35,13 +35,13 @@ function validate({ metadata, value = 0, preemptionPolicy = '' }: Partial<Priori
   )
 }
 
-function validateUpdate(next: PriorityClass, previous: PriorityClass): Problems {
+function validateUpdate(next: PriorityClass, previous: PriorityClass): FieldErrors {
   return (['value', 'preemptionPolicy'] as const)
     .filter((field) => next[field] !== previous[field])
     .map((field) => forbiddenField(field, 'may not be changed in an update.'))
 }
 
-const columns: readonly Column<PriorityClass>[] = [
+const columns: readonly TableColumn<PriorityClass>[] = [
   nameColumn(),
   column('Value', 'Priority value. Higher values take precedence.', ({ value }) => value ?? 0, {
     type: 'integer',

@@ -6,15 +6,15 @@
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { tokenLifetimeProblems } from '../core/volume-validation.ts'
 import type { Features } from '../features.ts'
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
 import {
   checkEach,
   checkEnum,
-  checkRange,
+  checkBounds,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
 } from '../meta/field-checks.ts'
 import { invalidValue } from '../meta/field-error.ts'
 import { deepEqual, withDefaults, withFields, withValueAt } from '../meta/json.ts'
@@ -31,7 +31,7 @@ const defaults: CSIDriverSpec = {
   seLinuxMount: false,
 }
 
-const columns: readonly Column<CSIDriver>[] = [
+const columns: readonly TableColumn<CSIDriver>[] = [
   nameColumn(),
   column(
     'AttachRequired',
@@ -74,10 +74,10 @@ const columns: readonly Column<CSIDriver>[] = [
   ageColumn(),
 ]
 
-function validate({ spec }: CSIDriver, { gates }: Features): Problems {
+function validate({ spec }: CSIDriver, { gates }: Features): FieldErrors {
   return collect(
     gates.MutableCSINodeAllocatableCount &&
-      checkRange('spec.nodeAllocatableUpdatePeriodSeconds', spec.nodeAllocatableUpdatePeriodSeconds, 10),
+      checkBounds('spec.nodeAllocatableUpdatePeriodSeconds', spec.nodeAllocatableUpdatePeriodSeconds, 10),
     gates.CSIServiceAccountTokenSecrets &&
       spec.serviceAccountTokenInSecrets !== undefined &&
       !spec.tokenRequests?.length &&

@@ -5,10 +5,10 @@ import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import {
   checkEach,
   checkLength,
-  checkRange,
+  checkBounds,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireText,
 } from '../meta/field-checks.ts'
 import { invalidValue } from '../meta/field-error.ts'
@@ -17,7 +17,7 @@ import { defineKind } from '../meta/kind-definition.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
 import type { CSINode } from '../types.ts'
 
-function validate({ spec }: CSINode): Problems {
+function validate({ spec }: CSINode): FieldErrors {
   return collect(
     checkUnique('spec.drivers', spec?.drivers, 'name'),
     checkEach('spec.drivers', spec?.drivers, (at, { name, nodeID, topologyKeys, allocatable }) =>
@@ -25,7 +25,7 @@ function validate({ spec }: CSINode): Problems {
         driverNameProblems(`${at}.name`, name),
         requireText(`${at}.nodeID`, nodeID),
         checkLength(`${at}.nodeID`, nodeID, 256),
-        checkRange(`${at}.allocatable.count`, allocatable?.count, 0),
+        checkBounds(`${at}.allocatable.count`, allocatable?.count, 0),
         checkUnique(`${at}.topologyKeys`, topologyKeys),
         checkEach(`${at}.topologyKeys`, topologyKeys, (field, key) =>
           requireText(field, key, qualifiedNameProblems),
@@ -36,7 +36,7 @@ function validate({ spec }: CSINode): Problems {
 }
 
 /** Driver entries can be added or removed, but only their volume limit can be modified. */
-function validateUpdate(next: CSINode, previous: CSINode, { gates }: Features): Problems {
+function validateUpdate(next: CSINode, previous: CSINode, { gates }: Features): FieldErrors {
   return checkEach('spec.drivers', next.spec?.drivers, (at, driver) => {
     const before = previous.spec?.drivers?.find(({ name }) => name === driver.name)
     const allocatable = gates.MutableCSINodeAllocatableCount ? before?.allocatable : driver.allocatable

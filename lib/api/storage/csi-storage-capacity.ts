@@ -2,13 +2,13 @@
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { amountProblems } from '../core/resource-validation.ts'
 import { column, nameColumn } from '../meta/columns.ts'
-import { collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { collect, type FieldErrors, requireText } from '../meta/field-checks.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
 import { dns1123SubdomainProblems } from '../meta/names.ts'
 import type { CSIStorageCapacity } from '../types.ts'
 
-function validate({ storageClassName, nodeTopology, capacity = 0 }: CSIStorageCapacity): Problems {
+function validate({ storageClassName, nodeTopology, capacity = 0 }: CSIStorageCapacity): FieldErrors {
   return collect(
     requireText('storageClassName', storageClassName, dns1123SubdomainProblems),
     validateLabelSelector(nodeTopology, 'nodeTopology'),

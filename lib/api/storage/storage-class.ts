@@ -3,14 +3,14 @@
  *
  * Source: pkg/apis/storage.
  */
-import type { Column } from '../kind.ts'
+import type { TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import {
   checkEach,
   checkEnum,
   checkUnique,
   collect,
-  type Problems,
+  type FieldErrors,
   requireText,
 } from '../meta/field-checks.ts'
 import { type FieldError, forbiddenField, required } from '../meta/field-error.ts'
@@ -46,7 +46,7 @@ function validate({
   reclaimPolicy,
   volumeBindingMode,
   allowedTopologies,
-}: StorageClass): Problems {
+}: StorageClass): FieldErrors {
   return collect(
     requireText('provisioner', provisioner, (name) => qualifiedNameProblems(name.toLowerCase())),
     checkEnum('reclaimPolicy', reclaimPolicy || undefined, reclaimPolicies),
@@ -63,7 +63,7 @@ function validateUpdate(next: StorageClass, previous: StorageClass): readonly Fi
     .map((field) => forbiddenField(field, `updates to ${field} are forbidden.`))
 }
 
-const columns: readonly Column<StorageClass>[] = [
+const columns: readonly TableColumn<StorageClass>[] = [
   nameColumn({
     description: 'Name of the class.',
     suffix: (storageClass) => (isDefaultStorageClass(storageClass) ? ' (default)' : ''),
@@ -88,7 +88,7 @@ const columns: readonly Column<StorageClass>[] = [
 function topologyProblems(
   at: string,
   { matchLabelExpressions: expressions }: TopologySelectorTerm,
-): Problems {
+): FieldErrors {
   const field = `${at}.matchLabelExpressions`
   if (!expressions) return [required(field)]
   return collect(

@@ -3,15 +3,15 @@ import { immutableProblems } from '../apps/workload-validation.ts'
 import { persistentVolumes } from '../core/persistent-volume.ts'
 import { driverNameProblems } from '../core/storage-source-validation.ts'
 import type { Features } from '../features.ts'
-import { allMetadata, type Column } from '../kind.ts'
+import { allMetadata, type TableColumn } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import { checkRange, checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { checkBounds, checkText, collect, type FieldErrors, requireText } from '../meta/field-checks.ts'
 import { forbiddenField, required } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { dns1123SubdomainProblems } from '../meta/names.ts'
 import type { PersistentVolumeSpec, VolumeAttachment } from '../types.ts'
 
-function validate({ spec }: VolumeAttachment, features: Features): Problems {
+function validate({ spec }: VolumeAttachment, features: Features): FieldErrors {
   const { persistentVolumeName, inlineVolumeSpec } = spec?.source ?? {}
   return collect(
     driverNameProblems('spec.attacher', spec?.attacher),
@@ -24,7 +24,7 @@ function validate({ spec }: VolumeAttachment, features: Features): Problems {
 }
 
 /** An inline volume is a CSI PersistentVolume without the fields that binding needs. */
-function inlineVolumeProblems(spec: PersistentVolumeSpec, features: Features): Problems {
+function inlineVolumeProblems(spec: PersistentVolumeSpec, features: Features): FieldErrors {
   const at = 'spec.source.inlineVolumeSpec'
   const { claimRef, capacity = {}, nodeAffinity, storageClassName } = spec
   const volume = persistentVolumes.setDefaults({
@@ -58,14 +58,14 @@ function validateStatusUpdate(
   { status }: VolumeAttachment,
   _previous: VolumeAttachment,
   { gates }: Features,
-): Problems {
+): FieldErrors {
   if (!gates.MutableCSINodeAllocatableCount) return []
   return (['attachError', 'detachError'] as const).flatMap((name) =>
-    checkRange(`status.${name}.errorCode`, status?.[name]?.errorCode, 0, 2 ** 31 - 1),
+    checkBounds(`status.${name}.errorCode`, status?.[name]?.errorCode, 0, 2 ** 31 - 1),
   )
 }
 
-const columns: readonly Column<VolumeAttachment>[] = [
+const columns: readonly TableColumn<VolumeAttachment>[] = [
   nameColumn(),
   column('Attacher', 'The driver that attaches the volume.', ({ spec }) => spec?.attacher ?? ''),
   column('PV', 'Name of the PersistentVolume.', ({ spec }) => spec?.source?.persistentVolumeName ?? ''),

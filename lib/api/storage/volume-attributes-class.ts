@@ -1,6 +1,6 @@
 /** VolumeAttributesClass (storage.k8s.io/v1): driver parameters that a volume can change to (KEP-3751). */
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import { collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { collect, type FieldErrors, requireText } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue, required, tooLong } from '../meta/field-error.ts'
 import { deepEqual } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
@@ -12,7 +12,7 @@ export const attributesClassFinalizer = 'kubernetes.io/vac-protection'
 const parametersMax = 512
 const parameterBytesMax = 256 * 1024
 
-function validate({ driverName, parameters = {} }: VolumeAttributesClass): Problems {
+function validate({ driverName, parameters = {} }: VolumeAttributesClass): FieldErrors {
   const entries = Object.entries(parameters)
   return collect(
     requireText('driverName', driverName, (name) => qualifiedNameProblems(name.toLowerCase())),

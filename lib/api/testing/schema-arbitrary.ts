@@ -6,7 +6,7 @@
  */
 import fc from 'fast-check'
 import type { Definition, FieldSchema, TypeSchema } from '../meta/schema.ts'
-import { definitionOf } from '../meta/schema.ts'
+import { schemaDefinitionOf } from '../meta/schema.ts'
 
 const depthMax = 4
 const word = fc.string({
@@ -63,7 +63,7 @@ function scalarArbitrary(kind: TypeSchema['kind']): fc.Arbitrary<unknown> {
 function typeArbitrary(type: TypeSchema, depth: number): fc.Arbitrary<unknown> {
   switch (type.kind) {
     case 'struct':
-      return definitionArbitrary(definitionOf(type.name), depth + 1)
+      return definitionArbitrary(schemaDefinitionOf(type.name), depth + 1)
     case 'list':
       return fc.array(typeArbitrary(type.item, depth), { minLength: 1, maxLength: 2 })
     case 'map':

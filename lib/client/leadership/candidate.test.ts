@@ -2,7 +2,7 @@ import t from 'tap'
 import { termRecordOf, withoutTermRecord, withTermRecord } from '../../api/coordination/leader-term.ts'
 import type { Lease } from '../../api/types.ts'
 import { assert } from '../../platform/assert.ts'
-import { type CandidateEvent, canRelease, newCandidate, step } from './candidate.ts'
+import { type CandidateEvent, canRelease, newCandidate, stepCandidacy } from './candidate.ts'
 import { leaderElectionTimings } from './lease-timing.ts'
 import { leasesFor } from './lease-writes.ts'
 
@@ -32,7 +32,7 @@ class Script {
   }
 
   step(event: CandidateEvent) {
-    this.candidate = step(config, this.candidate, event, this.nowMs)
+    this.candidate = stepCandidacy(config, this.candidate, event, this.nowMs)
     return this.candidate.role
   }
 

@@ -34,12 +34,14 @@ export interface SeenLease {
 }
 
 /** `mode`: whether the term's writes are conditional on it. */
-export type Mode = { readonly kind: 'fenced'; readonly sinceMs: number } | { readonly kind: 'unfenced' }
+export type FencingMode =
+  | { readonly kind: 'fenced'; readonly sinceMs: number }
+  | { readonly kind: 'unfenced' }
 
 /** A term that this process has begun, or has tried to begin. */
 export interface OwnTerm {
   readonly id: string
-  readonly mode: Mode
+  readonly mode: FencingMode
   /** `waits`: when the terms that this one replaced before their expiry will have expired. */
   readonly waitsUntilMs: number
   /** These identify the last stored write and those sent since, in case admission removes the record. */
@@ -81,10 +83,10 @@ export interface Resting {
   readonly resignation: string | undefined
 }
 
-export type Role = Standby | Claimant | Holder | Resting
+export type CandidacyRole = Standby | Claimant | Holder | Resting
 
-export interface Candidate {
-  readonly role: Role
+export interface LeaseCandidate {
+  readonly role: CandidacyRole
   /** The latest term that is over, to which the Lease may still belong. */
   readonly previous: OwnTerm | undefined
   /** The number of terms that the candidate has claimed. */
@@ -133,7 +135,7 @@ const blockedRenewalsMax = 2
 const resignationPeriods = 3
 const standby: Standby = { kind: 'standby' }
 
-export const newCandidate: Candidate = {
+export const newCandidate: LeaseCandidate = {
   role: standby,
   previous: undefined,
   claims: 0,
@@ -142,12 +144,12 @@ export const newCandidate: Candidate = {
 }
 
 /** @throws AssertionFailed if the event cannot happen in the candidate's role */
-export function step(
+export function stepCandidacy(
   config: CandidateConfig,
-  candidate: Candidate,
+  candidate: LeaseCandidate,
   event: CandidateEvent,
   nowMs: number,
-): Candidate {
+): LeaseCandidate {
   const { role } = candidate
   const expected = (): string => `a ${role.kind} candidate gets no event "${event.kind}"`
   switch (event.kind) {
@@ -192,7 +194,7 @@ export function step(
 }
 
 /** Whether the Lease belongs to `term`. A Lease without a record must be one of its latest writes. */
-export function holds(term: OwnTerm | undefined, { lease, record }: SeenLease): boolean {
+export function isLeaseOfTerm(term: OwnTerm | undefined, { lease, record }: SeenLease): boolean {
   if (term === undefined || lease === undefined) return false
   return record ? record.id === term.id : term.stamps.includes(stampOf(lease))
 }
@@ -200,7 +202,7 @@ export function holds(term: OwnTerm | undefined, { lease, record }: SeenLease): 
 /** Whether the Lease shows the term's latest write, and cannot be mistaken for an earlier one. */
 export function showsLatestWrite(term: OwnTerm, seen: SeenLease): boolean {
   const at = seen.lease ? term.stamps.indexOf(stampOf(seen.lease)) : -1
-  return holds(term, seen) && at > 0 && at === term.stamps.length - 1
+  return isLeaseOfTerm(term, seen) && at > 0 && at === term.stamps.length - 1
 }
 
 /**
@@ -209,10 +211,10 @@ export function showsLatestWrite(term: OwnTerm, seen: SeenLease): boolean {
  */
 export function isOwnLease(
   config: CandidateConfig,
-  { previous, hasLed }: Candidate,
+  { previous, hasLed }: LeaseCandidate,
   seen: SeenLease,
 ): boolean {
-  if (holds(previous, seen)) return true
+  if (isLeaseOfTerm(previous, seen)) return true
   if (seen.lease?.spec?.holderIdentity !== config.identity) return false
   return !hasLed || seen.record === undefined || seen.record.id.startsWith(config.processId)
 }
@@ -220,16 +222,21 @@ export function isOwnLease(
 /**
  * A term that still waits for a predecessor keeps the Lease, because a successor would not know of that wait.
  */
-export function canRelease({ previous }: Candidate, seen: SeenLease, nowMs: number): boolean {
+export function canRelease({ previous }: LeaseCandidate, seen: SeenLease, nowMs: number): boolean {
   return (
     previous !== undefined &&
-    holds(previous, seen) &&
+    isLeaseOfTerm(previous, seen) &&
     !seen.record?.isOverlapping &&
     nowMs >= previous.waitsUntilMs
   )
 }
 
-function acquire(config: CandidateConfig, candidate: Candidate, event: Acquire, nowMs: number): Candidate {
+function acquire(
+  config: CandidateConfig,
+  candidate: LeaseCandidate,
+  event: Acquire,
+  nowMs: number,
+): LeaseCandidate {
   const { lease, record, changedMs } = event.seen
   const durationMs = Math.max(stretchMs(config.leaseDurationMs, event.slowdown), durationMsOf(config, lease))
   const expiresMs = changedMs + durationMs
@@ -283,7 +290,8 @@ function afterStoring(
   )
   // The rule "withdraw-first": a term stops fencing only here, once the stored Lease no longer promises it.
   const canFence = write.canFence && termRecordOf(stored)?.id === role.term.id
-  const fenced: Mode = role.term.mode.kind === 'fenced' ? role.term.mode : { kind: 'fenced', sinceMs: nowMs }
+  const fenced: FencingMode =
+    role.term.mode.kind === 'fenced' ? role.term.mode : { kind: 'fenced', sinceMs: nowMs }
   return {
     sinceMs: nowMs,
     hasStarted: false,
@@ -298,10 +306,10 @@ function afterStoring(
 
 function end(
   config: CandidateConfig,
-  candidate: Candidate & { readonly role: Holder },
+  candidate: LeaseCandidate & { readonly role: Holder },
   resignation: string | undefined,
   nowMs: number,
-): Candidate {
+): LeaseCandidate {
   const { term, sinceMs } = candidate.role
   // Back off after short terms. Each term fills its caches, so many would overload the apiservers.
   const shortTerms = nowMs - sinceMs < config.leaseDurationMs ? candidate.shortTerms + 1 : 0

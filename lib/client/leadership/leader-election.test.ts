@@ -3,7 +3,7 @@ import { leases } from '../../api/coordination/lease.ts'
 import type { SimProcess } from '../../platform/sim/index.ts'
 import { conflict } from '../../api/meta/status.ts'
 import { seededRandom } from '../../platform/random.ts'
-import type { ApiClient } from '../api-client.ts'
+import type { ComponentClient } from '../api-client.ts'
 import { type LeaderElection, runLeaderElection } from './leader-election.ts'
 import { TestWorld } from '../testing/world.ts'
 
@@ -17,7 +17,7 @@ interface Candidate {
   isActing: boolean
 }
 
-function candidate(world: TestWorld, name: string, wrap = (client: ApiClient) => client): Candidate {
+function candidate(world: TestWorld, name: string, wrap = (client: ComponentClient) => client): Candidate {
   const { process, client } = world.client(name)
   const self: Candidate = {
     name,
@@ -156,7 +156,7 @@ t.test('a leader whose Lease was shortened without its knowledge stops in time',
 t.test('a renewal that ends in a conflict extends the term only if its hedge was applied', async (t) => {
   for (const isApplied of [true, false]) {
     const world = await new TestWorld(8n).serve()
-    const conflicting = (client: ApiClient): ApiClient => ({
+    const conflicting = (client: ComponentClient): ComponentClient => ({
       ...client,
       resource: (resource, namespace) => {
         const inner = client.resource(resource, namespace)

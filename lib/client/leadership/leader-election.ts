@@ -28,19 +28,19 @@ import { withAnySignal } from '../../platform/async/signals.ts'
 import { stretchMs } from '../../platform/timeouts/slowdown.ts'
 import { TaskGroup } from '../../platform/async/tasks.ts'
 import type { LeaseStep } from '../../trace/events.ts'
-import type { ApiClient, CallOptions, Fence } from '../api-client.ts'
+import type { ComponentClient, CallOptions, Fence } from '../api-client.ts'
 import {
-  type Candidate,
+  type LeaseCandidate,
   type CandidateConfig,
   type CandidateEvent,
   canRelease,
   type Holder,
-  holds,
+  isLeaseOfTerm,
   isOwnLease,
   type LeaseWrite,
   newCandidate,
   showsLatestWrite,
-  step,
+  stepCandidacy,
 } from './candidate.ts'
 import {
   acquireJitterFactor,
@@ -61,7 +61,7 @@ export interface LeaderElectionSettings extends Partial<LeaderElectionTimings> {
 }
 
 export interface LeaderElectionOptions {
-  readonly client: ApiClient
+  readonly client: ComponentClient
   readonly leaseName: string
   /** Default kube-system. */
   readonly namespace?: string | undefined
@@ -118,7 +118,7 @@ export function runLeaderElection(
 class Elector {
   readonly view: LeaseView
   readonly attempts: StallRecord
-  candidate: Candidate = newCandidate
+  candidate: LeaseCandidate = newCandidate
   readonly #platform: ElectionPlatform
   readonly #options: LeaderElectionOptions
   readonly #namespace: string
@@ -200,7 +200,7 @@ class Elector {
   }
 
   #step(event: CandidateEvent): void {
-    this.candidate = step(this.#config, this.candidate, event, this.#platform.clock.monotonicMs())
+    this.candidate = stepCandidacy(this.#config, this.candidate, event, this.#platform.clock.monotonicMs())
     this.#onStep?.()
   }
 
@@ -364,7 +364,7 @@ class Elector {
   async #renew(fence: TermFence, signal: AbortSignal): Promise<void> {
     const { clock } = this.#platform
     const { view } = this
-    const isOver = (): boolean => signal.aborted || !holds(this.#holder.term, view)
+    const isOver = (): boolean => signal.aborted || !isLeaseOfTerm(this.#holder.term, view)
     const isDoubted = (): boolean => Boolean(view.record?.isDisconnected || view.record?.isAsked)
     const isDue = (): boolean => isOver() || this.#isRenewalDue || isDoubted()
     // Hedge the renewal, because a standby takes over before the client gives up on a silent apiserver.

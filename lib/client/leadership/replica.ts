@@ -12,7 +12,7 @@ import { sometimes } from '../../platform/instrumentation/coverage.ts'
 import { deferred } from '../../platform/async/deferred.ts'
 import { untilAborted } from '../../platform/async/signals.ts'
 import { TaskGroup } from '../../platform/async/tasks.ts'
-import type { ApiClient } from '../api-client.ts'
+import type { ComponentClient } from '../api-client.ts'
 import { createEventRecorder, type EventRecorder } from '../event-recorder.ts'
 import { createInformers, type Informers } from '../informers.ts'
 import {
@@ -103,7 +103,7 @@ export class NextTerm {
   readonly #begun = deferred<LeaderTerm>()
   #term: LeaderTerm | undefined
 
-  constructor(platform: ElectionPlatform, client: ApiClient) {
+  constructor(platform: ElectionPlatform, client: ComponentClient) {
     this.tasks = new TaskGroup((error, task) => {
       platform.log.error('a task of the leader failed', { task, error: error.message })
       platform.fatal(error)
@@ -124,7 +124,7 @@ export class NextTerm {
    * Returns a client whose writes are refused after the term. It must not be used before the term, nor before
    * `hasSynced`, because a cache that has not synced looks as if its objects had been deleted.
    */
-  fenced(client: ApiClient, hasSynced: () => boolean = () => true): ApiClient {
+  fenced(client: ComponentClient, hasSynced: () => boolean = () => true): ComponentClient {
     return fencedClient(client, () => {
       assert(hasSynced(), 'a request precedes the sync of the caches that it is based on')
       return defined(this.#term, 'the term of a request').fence

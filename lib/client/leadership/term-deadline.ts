@@ -11,7 +11,7 @@
  */
 import { type Clock, sleep, type Timer } from '../../platform/clock.ts'
 import { stretchMs } from '../../platform/timeouts/slowdown.ts'
-import type { Role } from './candidate.ts'
+import type { CandidacyRole } from './candidate.ts'
 import type { LeaderElectionTimings } from './lease-timing.ts'
 
 export interface TermDeadlineConfig extends LeaderElectionTimings {
@@ -36,7 +36,7 @@ export class TermDeadline {
   }
 
   /** Call this after each step of the candidate. */
-  follow(role: Role): void {
+  follow(role: CandidacyRole): void {
     if (role.kind !== 'holder') return this.#timer?.cancel()
     this.#isFenced = role.term.mode.kind === 'fenced'
     // Keep the timer. After a pause, a new one would fire only after the expired term's overdue work.

@@ -4,7 +4,7 @@ import type { Resource } from '../../api/kind.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import type { Lease } from '../../api/types.ts'
 import type { LeaseStep } from '../../trace/events.ts'
-import type { ApiClient, ApiObject, Fence, ResourceClient } from '../api-client.ts'
+import type { ComponentClient, ApiObject, Fence, ResourceClient } from '../api-client.ts'
 
 export interface LeaderTerm {
   /** Aborts when leadership is lost or released. */
@@ -94,7 +94,7 @@ export class TermFence implements Fence {
  * Adds the fence to every call. Reads are not conditional on the term. They carry the fence because a
  * controller's first request of any kind may have to create its ServiceAccount, which is a write.
  */
-export function fencedClient(client: ApiClient, fenceOf: () => Fence | undefined): ApiClient {
+export function fencedClient(client: ComponentClient, fenceOf: () => Fence | undefined): ComponentClient {
   return {
     read: (path, options) => client.read(path, { ...options, fence: fenceOf() }),
     raw: (request) => client.raw({ ...request, fence: fenceOf() }),

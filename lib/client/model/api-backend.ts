@@ -1,6 +1,6 @@
 /**
  * The Kubernetes API as four calls on plain data. The audit, the model API and its faults each implement or
- * wrap this interface, and `clientOf` presents any of them to a component as an ordinary client.
+ * wrap this interface, and `clientOfBackend` presents any of them to a component as an ordinary client.
  */
 import { findKind } from '../../api/catalog.ts'
 import type { Kind, KubeObject, Resource } from '../../api/kind.ts'
@@ -9,7 +9,7 @@ import { ApiError } from '../../api/meta/status.ts'
 import { unreachable } from '../../platform/assert.ts'
 import { NetworkError } from '../../platform/network.ts'
 import type {
-  ApiClient,
+  ComponentClient,
   ApiObject,
   DeleteCallOptions,
   GetOptions,
@@ -29,7 +29,7 @@ export interface ObservedTerm {
   readonly startRevision: number
 }
 
-export interface Origin {
+export interface RequestOrigin {
   /** `user`, `scheduler`, `kubelet`, `controller-manager`, or the ServiceAccount of a controller. */
   readonly author: string
   readonly process: string
@@ -41,14 +41,14 @@ export interface Collection {
   readonly namespace: string | undefined
 }
 
-export interface Write extends Collection {
+export interface ApiWrite extends Collection {
   readonly verb: 'create' | 'update' | 'patch' | 'delete' | 'deletecollection'
   /** Empty for a collection, and for a name that the server generates. */
   readonly name: string
   readonly subresource: string
   readonly body: unknown
   readonly options: Partial<PatchOptions> & DeleteCallOptions & SelectorOptions
-  readonly origin: Origin
+  readonly origin: RequestOrigin
   /** What the sender knows. A write whose outcome is `unknown` can still take effect at any later time. */
   outcome: 'pending' | 'succeeded' | 'failed' | 'unknown'
 }
@@ -57,21 +57,25 @@ export interface ApiBackend {
   get(collection: Collection, name: string, options: GetOptions & { subresource?: string }): Promise<unknown>
   list(collection: Collection, options: ListOptions): Promise<ListResult<KubeObject>>
   watch(collection: Collection, options: WatchOptions): Promise<WatchStream<KubeObject>>
-  write(write: Write): Promise<unknown>
+  write(write: ApiWrite): Promise<unknown>
 }
 
 /** Whether the error promises that the write had no effect. */
-export function isRefusal(error: unknown): boolean {
+export function isDefiniteFailure(error: unknown): boolean {
   if (error instanceof NetworkError) return !error.maybeDelivered
   return error instanceof ApiError && (error.code < 500 || error.code === 503)
 }
 
-export function describeWrite({ verb, kind, namespace, name, subresource }: Write): string {
+export function describeWrite({ verb, kind, namespace, name, subresource }: ApiWrite): string {
   return `${verb} ${[kind.resource, namespace, name, subresource].filter(Boolean).join('/')}`
 }
 
 /** `other` serves the requests for anything but a built-in kind or a widget. */
-export function clientOf(backend: ApiBackend, originOf: () => Origin, other: ApiClient): ApiClient {
+export function clientOfBackend(
+  backend: ApiBackend,
+  originOf: () => RequestOrigin,
+  other: ComponentClient,
+): ComponentClient {
   return {
     ...other,
     resource: <T extends ApiObject>(resource: Resource<T>, namespace?: string) => {
@@ -87,24 +91,28 @@ export function clientOf(backend: ApiBackend, originOf: () => Origin, other: Api
 function resourceClientOf(
   backend: ApiBackend,
   collection: Collection,
-  originOf: () => Origin,
+  originOf: () => RequestOrigin,
 ): ResourceClient<KubeObject> {
-  const send = async (verb: Write['verb'], name: string, fields: Partial<Write>): Promise<KubeObject> => {
+  const send = async (
+    verb: ApiWrite['verb'],
+    name: string,
+    fields: Partial<ApiWrite>,
+  ): Promise<KubeObject> => {
     const { namespace = collection.namespace, subresource = '', body, options = {} } = fields
     const { kind } = collection
     const request = { kind, namespace, verb, name, subresource, body, options }
-    const write: Write = { ...request, origin: originOf(), outcome: 'pending' }
+    const write: ApiWrite = { ...request, origin: originOf(), outcome: 'pending' }
     try {
       const response = await backend.write(write)
       write.outcome = 'succeeded'
       return trusted(response)
     } catch (error) {
-      write.outcome = isRefusal(error) ? 'failed' : 'unknown'
+      write.outcome = isDefiniteFailure(error) ? 'failed' : 'unknown'
       throw error
     }
   }
   const put =
-    (verb: Write['verb'], subresource: string) =>
+    (verb: ApiWrite['verb'], subresource: string) =>
     (body: KubeObject, options = {}) => {
       const namespace = collection.kind.namespaced ? body.metadata.namespace : undefined
       return send(verb, body.metadata.name ?? '', { namespace, subresource, body, options })
@@ -134,8 +142,8 @@ function resourceClientOf(
   }
 }
 
-/** The inverse of `clientOf`. */
-export function backendOf(client: ApiClient): ApiBackend {
+/** The inverse of `clientOfBackend`. */
+export function apiBackendOf(client: ComponentClient): ApiBackend {
   const of = ({ kind, namespace }: Collection): ResourceClient<KubeObject> => client.resource(kind, namespace)
   return {
     get: (collection, name, { subresource, ...options }) =>
@@ -148,7 +156,7 @@ export function backendOf(client: ApiClient): ApiBackend {
   }
 }
 
-function sendWrite(client: ResourceClient<KubeObject>, write: Write): Promise<unknown> {
+function sendWrite(client: ResourceClient<KubeObject>, write: ApiWrite): Promise<unknown> {
   const { verb, name, subresource, options } = write
   const body = trusted<KubeObject>(write.body)
   switch (verb) {

@@ -1,10 +1,10 @@
 /** What the model API serves besides objects. */
 import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
-import { catalog, commonKinds } from '../../api/catalog.ts'
+import { kindCatalog, commonKinds } from '../../api/catalog.ts'
 import type { Kind } from '../../api/kind.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { pageNotFound } from '../../api/meta/status.ts'
-import type { ApiClient } from '../index.ts'
+import type { ComponentClient } from '../index.ts'
 import type { ObjectLog } from './object-log.ts'
 import { widgets } from './widgets.ts'
 
@@ -21,10 +21,10 @@ export function discoveryOf(kinds: readonly Kind[]): unknown {
 }
 
 /** Serves what is not a built-in kind: no custom resources, and the external metric `load-N` with value N. */
-export const emptyClient: ApiClient = {
+export const emptyClient: ComponentClient = {
   resource: () => trusted(new Proxy({}, { get: () => () => Promise.reject(pageNotFound()) })),
   read: async (path) => {
-    if (path === '/apis') return discoveryOf(catalog)
+    if (path === '/apis') return discoveryOf(kindCatalog)
     const [, value] = /^\/apis\/external\.metrics\.k8s\.io\/.*\/load-(\d+)$/.exec(path) ?? []
     if (value === undefined) throw pageNotFound()
     return { items: [{ value }] }
@@ -37,11 +37,13 @@ export const emptyClient: ApiClient = {
  * Like `emptyClient`, but its discovery lists widgets once their CRD has been created. The model keeps the
  * objects of a deleted CRD, so it also keeps their kind.
  */
-export function discoveryClientOf(objects: ObjectLog): ApiClient {
+export function discoveryClientOf(objects: ObjectLog): ComponentClient {
   const hasWidgets = () => objects.changesOf(customResourceDefinitions).length > 0
   return {
     ...emptyClient,
     read: async (path) =>
-      path === '/apis' && hasWidgets() ? discoveryOf([...catalog, widgets]) : await emptyClient.read(path),
+      path === '/apis' && hasWidgets()
+        ? discoveryOf([...kindCatalog, widgets])
+        : await emptyClient.read(path),
   }
 }

@@ -27,18 +27,18 @@ import {
   success,
   tooManyRequests,
 } from '../../api/meta/status.ts'
-import { formatTime } from '../../api/meta/time.ts'
+import { formatApiTime } from '../../api/meta/time.ts'
 import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
 import { priorityClasses } from '../../api/scheduling/priority-class.ts'
 import type { LabelSelector, Pod } from '../../api/types.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { uuid } from '../../platform/random.ts'
 import { type ApiObject, keyOf, type ListOptions, type ListResult, objectKey } from '../index.ts'
-import type { Collection, Write } from './api-backend.ts'
+import type { Collection, ApiWrite } from './api-backend.ts'
 import { driverResponse } from './model-driver.ts'
-import { type ObjectLog, type Stored } from './object-log.ts'
-import { Selection } from './read-model.ts'
-import { effectOf, stepsOf } from './write-model.ts'
+import { type ObjectLog, type LoggedObject } from './object-log.ts'
+import { ModelSelection } from './read-model.ts'
+import { effectOf, singleWritesOf } from './write-model.ts'
 
 const systemNamespaces = ['default', 'kube-system', 'kube-public', 'kube-node-lease']
 const toleratedTaints = ['node.kubernetes.io/not-ready', 'node.kubernetes.io/unreachable']
@@ -87,7 +87,7 @@ export class ModelApi {
   list(collection: Collection, options: ListOptions, revision: number): ListResult<KubeObject> {
     const [token = String(revision), after = ''] = options.continue?.split(' ') ?? []
     if (Number(token) < this.compactRevision) throw expired('the continue token is too old')
-    const rest = new Selection(this.objects, collection, options)
+    const rest = new ModelSelection(this.objects, collection, options)
       .listAt(Number(token))
       .filter((object) => keyOf(object) > after)
     const items = rest.slice(0, options.limit || undefined)
@@ -100,7 +100,7 @@ export class ModelApi {
   }
 
   /** @throws ApiError */
-  write(write: Write): unknown {
+  write(write: ApiWrite): unknown {
     const { kind, verb, subresource, options } = write
     if (kind.kind === 'SubjectAccessReview') return { status: { allowed: true } }
     if (subresource === 'storage') return driverResponse(write)
@@ -109,14 +109,16 @@ export class ModelApi {
     if (subresource === 'eviction') this.#chargeBudget(write)
     const names =
       verb === 'deletecollection'
-        ? new Selection(objects, write, options).listAt(Infinity).map(({ metadata }) => metadata.name)
+        ? new ModelSelection(objects, write, options).listAt(Infinity).map(({ metadata }) => metadata.name)
         : [write.name]
-    const [result] = names.flatMap((name) => stepsOf(write, name)).map((step) => this.#apply(step, write))
+    const [result] = names
+      .flatMap((name) => singleWritesOf(write, name))
+      .map((step) => this.#apply(step, write))
     if (result && subresource === 'scale') return scaleOf(kind, result)
     return verb === 'create' && subresource !== '' ? success() : result
   }
 
-  #apply(step: Write, cause: Write): KubeObject {
+  #apply(step: ApiWrite, cause: ApiWrite): KubeObject {
     const { clock, random } = this.#platform
     const { kind, namespace, body } = step
     const name = step.name || generateName(String(valueAt(body, ['metadata', 'generateName'])), random)
@@ -143,15 +145,15 @@ export class ModelApi {
     kind: Kind,
     named: ApiObject,
     object: KubeObject | undefined,
-    causes: readonly Write[],
-  ): Stored | undefined {
+    causes: readonly ApiWrite[],
+  ): LoggedObject | undefined {
     return this.objects.record(
       { kind, key: keyOf(named), revision: this.objects.revision + 1, causes },
       object,
     ).after
   }
 
-  #admit({ kind, namespace, name }: Write, object: KubeObject): KubeObject {
+  #admit({ kind, namespace, name }: ApiWrite, object: KubeObject): KubeObject {
     if (namespace === undefined) return object
     const home = this.objects.get(namespaces, namespace)
     if (!home) throw notFound(namespaces, namespace)
@@ -199,7 +201,7 @@ export class ModelApi {
     }
   }
 
-  #chargeQuotas({ kind, namespace, name, options }: Write, object: KubeObject): void {
+  #chargeQuotas({ kind, namespace, name, options }: ApiWrite, object: KubeObject): void {
     for (const quota of namespace === undefined ? [] : this.objects.list(resourceQuotas, namespace)) {
       const result = chargeQuota(quota, { subject: kind, object, nowMs: this.#platform.clock.wallMs() })
       if (result.outcome === 'refused') throw forbidden(kind, name, result.message)
@@ -208,7 +210,7 @@ export class ModelApi {
     }
   }
 
-  #chargeBudget({ namespace, name }: Write): void {
+  #chargeBudget({ namespace, name }: ApiWrite): void {
     const pod = this.objects.get(pods, objectKey(namespace, name))
     if (pod?.status.phase !== 'Running' || pod.metadata.deletionTimestamp) return
     const budget = this.objects
@@ -231,7 +233,7 @@ export class ModelApi {
       )
     const charged = {
       disruptionsAllowed: disruptionsAllowed - 1,
-      disruptedPods: { ...disruptedPods, [name]: formatTime(this.#platform.clock.wallMs()) },
+      disruptedPods: { ...disruptedPods, [name]: formatApiTime(this.#platform.clock.wallMs()) },
     }
     this.#store(
       anyKind(podDisruptionBudgets),

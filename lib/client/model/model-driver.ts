@@ -1,10 +1,10 @@
 /** The controller service of a CSI driver. It stores nothing: a volume's ID is its name. */
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { valueAt } from '../../api/meta/json.ts'
-import type { Write } from './api-backend.ts'
+import type { ApiWrite } from './api-backend.ts'
 import type { ObjectLog } from './object-log.ts'
 
-export function driverResponse({ body }: Write): unknown {
+export function driverResponse({ body }: ApiWrite): unknown {
   switch (valueAt(body, ['method'])) {
     case 'CreateVolume':
       return { volume: { volumeId: valueAt(body, ['request', 'name']) } }
@@ -16,7 +16,7 @@ export function driverResponse({ body }: Write): unknown {
 }
 
 /** A volume is named after the uid of its claim, and must outlive the claim. */
-export function driverCallProblem(objects: ObjectLog, { subresource, body }: Write): string | undefined {
+export function driverCallProblem(objects: ObjectLog, { subresource, body }: ApiWrite): string | undefined {
   if (subresource !== 'storage' || valueAt(body, ['method']) !== 'DeleteVolume') return undefined
   const volumeId = valueAt(body, ['request', 'volumeId'])
   const claim = objects

@@ -2,20 +2,20 @@
  * Every version of every API object, in the order in which the store applied them. It is the reference for
  * all checks above the store. Events are not recorded, nor custom resources other than widgets.
  */
-import { catalog } from '../../api/catalog.ts'
+import { kindCatalog } from '../../api/catalog.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { deepFreeze, trusted } from '../../api/meta/json.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import type { ApiObject } from '../index.ts'
-import type { Write } from './api-backend.ts'
+import type { ApiWrite } from './api-backend.ts'
 import { widgets } from './widgets.ts'
 
-export type Stored<T extends ApiObject = KubeObject> = Persisted<T>
+export type LoggedObject<T extends ApiObject = KubeObject> = Persisted<T>
 
 /** Identifies a kind's objects in the log. */
 export type Storage<T = KubeObject> = Pick<Kind<T>, 'storagePath' | '__type'>
 
-export type ObjectChange<T extends ApiObject = KubeObject> = StoredChange<Stored<T>>
+export type ObjectChange<T extends ApiObject = KubeObject> = StoredChange<LoggedObject<T>>
 
 export interface StoredChange<T> {
   readonly kind: Kind
@@ -26,7 +26,7 @@ export interface StoredChange<T> {
   readonly before: T | undefined
   readonly after: T | undefined
   /** The requests that may have made this change. Empty if none is known. */
-  causes: readonly Write[]
+  causes: readonly ApiWrite[]
 }
 
 type Listener = (change: ObjectChange) => void
@@ -42,7 +42,7 @@ interface Collection {
 const root = '/registry/'
 const text = new TextDecoder()
 /** All kinds except autoscaling/v1, whose objects are stored as v2. */
-const storedKinds = [...catalog, widgets].filter(
+const storedKinds = [...kindCatalog, widgets].filter(
   ({ group, version }) => group !== 'autoscaling' || version !== 'v1',
 )
 const kindsByPath = new Map(storedKinds.map((kind) => [kind.storagePath, kind]))
@@ -122,13 +122,17 @@ export class ObjectLog {
     return trusted(this.#collection(kind).byKey.get(key) ?? [])
   }
 
-  get<T extends ApiObject>(kind: Storage<T>, key: string, at: number = Infinity): Stored<T> | undefined {
+  get<T extends ApiObject>(
+    kind: Storage<T>,
+    key: string,
+    at: number = Infinity,
+  ): LoggedObject<T> | undefined {
     const history = this.history(kind, key)
     return history[(at >= this.#revision ? history.length : indexAfter(history, at)) - 1]?.after
   }
 
   /** In key order. Without a namespace, the objects of all namespaces. */
-  list<T extends ApiObject>(kind: Storage<T>, namespace?: string, at: number = Infinity): Stored<T>[] {
+  list<T extends ApiObject>(kind: Storage<T>, namespace?: string, at: number = Infinity): LoggedObject<T>[] {
     return this.#keys(kind, namespace)
       .map((key) => this.get(kind, key, at))
       .filter((object) => object !== undefined)
@@ -140,7 +144,7 @@ export class ObjectLog {
     key: string,
     from: number,
     to: number = Infinity,
-  ): (Stored<T> | undefined)[] {
+  ): (LoggedObject<T> | undefined)[] {
     const history = this.history(kind, key)
     const start = indexAfter(history, from)
     const later = history.slice(start, indexAfter(history, to))
@@ -148,7 +152,11 @@ export class ObjectLog {
   }
 
   /** Every version of every object that was current at revision `from` or later. */
-  versions<T extends ApiObject>(kind: Storage<T>, namespace: string | undefined, from: number): Stored<T>[] {
+  versions<T extends ApiObject>(
+    kind: Storage<T>,
+    namespace: string | undefined,
+    from: number,
+  ): LoggedObject<T>[] {
     return this.#keys(kind, namespace).flatMap((key) =>
       this.states(kind, key, from).filter((state) => state !== undefined),
     )
@@ -174,11 +182,11 @@ export class ObjectLog {
   }
 }
 
-export function atRevision(object: KubeObject, revision: number): Stored {
+export function atRevision(object: KubeObject, revision: number): LoggedObject {
   return trusted({ ...object, metadata: { ...object.metadata, resourceVersion: String(revision) } })
 }
 
-export function revisionOf({ metadata }: ApiObject): number {
+export function storeRevisionOf({ metadata }: ApiObject): number {
   return Number(metadata.resourceVersion)
 }
 

@@ -3,16 +3,16 @@ import { fieldText, matchesFields, parseFieldSelector } from '../../api/meta/fie
 import { matchesLabels, parseLabelSelector } from '../../api/meta/selector.ts'
 import type { SelectorOptions } from '../index.ts'
 import type { Collection } from './api-backend.ts'
-import { atRevision, indexAfter, type ObjectChange, type ObjectLog, type Stored } from './object-log.ts'
+import { atRevision, indexAfter, type ObjectChange, type ObjectLog, type LoggedObject } from './object-log.ts'
 
-export interface ObjectEvent {
+export interface ModelWatchEvent {
   readonly type: 'ADDED' | 'MODIFIED' | 'DELETED'
-  readonly object: Stored
+  readonly object: LoggedObject
 }
 
 /** The objects that one request selects. */
-export class Selection {
-  readonly matches: (object: Stored) => boolean
+export class ModelSelection {
+  readonly matches: (object: LoggedObject) => boolean
   readonly #objects: ObjectLog
   readonly #collection: Collection
 
@@ -28,13 +28,13 @@ export class Selection {
       matchesFields(fields, (field) => fieldText(kind, object, field))
   }
 
-  listAt(revision: number): Stored[] {
+  listAt(revision: number): LoggedObject[] {
     return this.#objects
       .list(this.#collection.kind, this.#collection.namespace, revision)
       .filter(this.matches)
   }
 
-  *eventsAfter(revision: number): Generator<ObjectEvent, undefined> {
+  *eventsAfter(revision: number): Generator<ModelWatchEvent, undefined> {
     const changes = this.#objects.changesOf(this.#collection.kind)
     for (let index = indexAfter(changes, revision); index < changes.length; index += 1) {
       const change = changes[index]
@@ -47,7 +47,7 @@ export class Selection {
   /**
    * An object that starts or stops matching is added or deleted. A deletion shows the last matching state.
    */
-  eventOf({ before, after, revision }: ObjectChange): ObjectEvent | undefined {
+  eventOf({ before, after, revision }: ObjectChange): ModelWatchEvent | undefined {
     const didMatch = before !== undefined && this.matches(before)
     if (after && this.matches(after)) return { type: didMatch ? 'MODIFIED' : 'ADDED', object: after }
     return didMatch ? { type: 'DELETED', object: atRevision(before, revision) } : undefined

@@ -5,7 +5,7 @@
  */
 import { defaultFeatures, type Features } from '../../api/features.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
-import { judge } from '../../api/leniency.ts'
+import { refusingErrors } from '../../api/leniency.ts'
 import { asKind } from '../../api/meta/as-kind.ts'
 import { decodeValue } from '../../api/meta/codec.ts'
 import { setCondition } from '../../api/meta/conditions.ts'
@@ -17,7 +17,7 @@ import { applyServerSide } from '../../api/meta/patch/apply.ts'
 import { applyJsonPatch } from '../../api/meta/patch/json-patch.ts'
 import { applyMergePatch } from '../../api/meta/patch/merge-patch.ts'
 import { applyStrategicMergePatch } from '../../api/meta/patch/strategic-merge-patch.ts'
-import { definitionOf } from '../../api/meta/schema.ts'
+import { schemaDefinitionOf } from '../../api/meta/schema.ts'
 import {
   alreadyExists,
   badRequest,
@@ -26,9 +26,9 @@ import {
   methodNotSupported,
   notFound,
 } from '../../api/meta/status.ts'
-import { formatTime } from '../../api/meta/time.ts'
+import { formatApiTime } from '../../api/meta/time.ts'
 import type { ObjectMeta } from '../../api/types.ts'
-import type { Write } from './api-backend.ts'
+import type { ApiWrite } from './api-backend.ts'
 
 export interface WriteContext {
   readonly nowMs: number
@@ -39,7 +39,7 @@ export interface WriteContext {
   readonly admit?: (object: KubeObject) => KubeObject
 }
 
-export interface Effect {
+export interface WriteEffect {
   /** The new state, or the last one of an object that is removed. */
   readonly object: KubeObject
   readonly isRemoved: boolean
@@ -55,7 +55,11 @@ const protections: Readonly<Record<string, string>> = {
 }
 
 /** @throws ApiError if the write must be refused */
-export function effectOf(write: Write, before: KubeObject | undefined, context: WriteContext): Effect {
+export function effectOf(
+  write: ApiWrite,
+  before: KubeObject | undefined,
+  context: WriteContext,
+): WriteEffect {
   const { kind, verb, subresource } = write
   const target = valueAt(write.body, ['target'])
   if (
@@ -84,10 +88,10 @@ export function effectOf(write: Write, before: KubeObject | undefined, context: 
 }
 
 /** The single-object writes that a write consists of, for the object `name`. */
-export function stepsOf(write: Write, name: string): readonly Write[] {
+export function singleWritesOf(write: ApiWrite, name: string): readonly ApiWrite[] {
   if (write.verb === 'deletecollection') return [{ ...write, verb: 'delete', name }]
   if (write.subresource !== 'eviction') return [write]
-  const options = trusted<Write['options']>(valueAt(write.body, ['deleteOptions']) ?? {})
+  const options = trusted<ApiWrite['options']>(valueAt(write.body, ['deleteOptions']) ?? {})
   return [
     { ...write, verb: 'patch', body: { metadata: options.preconditions }, options: {} },
     {
@@ -117,15 +121,18 @@ function decoded({ group, version, kind, schema }: Kind, body: unknown): KubeObj
   return decodeValue(deepClone(body), { group, version, kind, schema }).object
 }
 
-function refuseInvalid({ kind, name }: Write, validate: (features: Features) => readonly FieldError[]): void {
-  const problems = judge(defaultFeatures, { kind, warnings: [] }, validate)
+function refuseInvalid(
+  { kind, name }: ApiWrite,
+  validate: (features: Features) => readonly FieldError[],
+): void {
+  const problems = refusingErrors(defaultFeatures, { kind, warnings: [] }, validate)
   // Accept any Service, because its validity depends on what the allocators fill in.
   if (problems.length > 0 && kind.kind !== 'Service')
     throw invalid({ group: kind.group, resource: kind.kind }, name, problems)
 }
 
 /** What an update or patch of a missing object creates. */
-function implicitlyCreated(write: Write, context: WriteContext): KubeObject {
+function implicitlyCreated(write: ApiWrite, context: WriteContext): KubeObject {
   const { kind, verb, name, subresource, options } = write
   const isReplacement = verb === 'update' && subresource === ''
   const isApply = options.type === 'apply' && subresource === ''
@@ -138,14 +145,14 @@ function implicitlyCreated(write: Write, context: WriteContext): KubeObject {
   throw notFound(kind, name)
 }
 
-function created(write: Write, given: KubeObject, context: WriteContext): KubeObject {
+function created(write: ApiWrite, given: KubeObject, context: WriteContext): KubeObject {
   const { kind, namespace } = write
   const { name, uid, nowMs, admit = (object) => object } = context
   const filled = withMetadata(admit(withInitialFields(kind, kind.setDefaults(given), name)), {
     name,
     namespace,
     uid,
-    creationTimestamp: formatTime(nowMs),
+    creationTimestamp: formatApiTime(nowMs),
     generation: kind.hasGeneration ? 1 : undefined,
     deletionTimestamp: undefined,
     deletionGracePeriodSeconds: undefined,
@@ -171,7 +178,7 @@ function withInitialFields(kind: Kind, object: KubeObject, name: string): KubeOb
 }
 
 /** The whole object as the request wants it. */
-function requested(write: Write, before: KubeObject, context: WriteContext): KubeObject {
+function requested(write: ApiWrite, before: KubeObject, context: WriteContext): KubeObject {
   const { kind, subresource, body } = write
   const version = trusted<string | undefined>(valueAt(body, ['metadata', 'resourceVersion']))
   const resourceVersion = version ?? before.metadata.resourceVersion
@@ -196,16 +203,16 @@ function requested(write: Write, before: KubeObject, context: WriteContext): Kub
   }
 }
 
-function patched(write: Write, before: KubeObject, context: WriteContext): KubeObject {
+function patched(write: ApiWrite, before: KubeObject, context: WriteContext): KubeObject {
   const { kind, options } = write
   const patch = deepClone(write.body)
   if (options.type === 'apply') return applied(write, before, context)
   if (options.type === 'json') return decoded(kind, applyJsonPatch(before, patch))
   if (options.type !== 'strategic') return decoded(kind, applyMergePatch(before, patch))
-  return decoded(kind, applyStrategicMergePatch(before, patch, definitionOf(kind.definition)))
+  return decoded(kind, applyStrategicMergePatch(before, patch, schemaDefinitionOf(kind.definition)))
 }
 
-function applied(write: Write, live: KubeObject | undefined, { nowMs }: WriteContext): KubeObject {
+function applied(write: ApiWrite, live: KubeObject | undefined, { nowMs }: WriteContext): KubeObject {
   const { kind, subresource, options } = write
   return applyServerSide({
     manager: options.fieldManager ?? '',
@@ -220,7 +227,7 @@ function applied(write: Write, live: KubeObject | undefined, { nowMs }: WriteCon
   })
 }
 
-function bound({ kind, name, body }: Write, before: KubeObject, { nowMs }: WriteContext): KubeObject {
+function bound({ kind, name, body }: ApiWrite, before: KubeObject, { nowMs }: WriteContext): KubeObject {
   const { metadata, spec, status } = asKind('Pod', before)
   const nodeName = valueAt(body, ['target', 'name'])
   const uid = valueAt(body, ['metadata', 'uid']) ?? metadata.uid
@@ -229,7 +236,7 @@ function bound({ kind, name, body }: Write, before: KubeObject, { nowMs }: Write
   const conditions = setCondition(
     status?.conditions,
     { type: 'PodScheduled', status: 'True' },
-    formatTime(nowMs),
+    formatApiTime(nowMs),
   )
   // A binding ends the nomination (KEP-5278).
   return {
@@ -239,19 +246,19 @@ function bound({ kind, name, body }: Write, before: KubeObject, { nowMs }: Write
   }
 }
 
-function disrupted({ body }: Write, before: KubeObject, { nowMs }: WriteContext): KubeObject {
+function disrupted({ body }: ApiWrite, before: KubeObject, { nowMs }: WriteContext): KubeObject {
   const target = {
     type: 'DisruptionTarget',
     status: 'True',
     reason: 'EvictionByEvictionAPI',
     message: 'Eviction API: evicting',
   }
-  const conditions = setCondition(asKind('Pod', before).status?.conditions, target, formatTime(nowMs))
+  const conditions = setCondition(asKind('Pod', before).status?.conditions, target, formatApiTime(nowMs))
   const metadata = { ...before.metadata, ...trusted<ObjectMeta>(valueAt(body, ['metadata'])) }
   return withValueAt({ ...before, metadata }, ['status', 'conditions'], conditions)
 }
 
-function updated(write: Write, given: KubeObject, before: KubeObject): KubeObject {
+function updated(write: ApiWrite, given: KubeObject, before: KubeObject): KubeObject {
   const { kind, subresource } = write
   checkPreconditions(write, given.metadata, before)
   const { name, namespace, uid, resourceVersion, generation, creationTimestamp } = before.metadata
@@ -281,7 +288,7 @@ function updated(write: Write, given: KubeObject, before: KubeObject): KubeObjec
   return withMetadata(object, { generation: (generation ?? 0) + 1 })
 }
 
-function metadataProblems({ kind, options }: Write, given: ObjectMeta, before: ObjectMeta): FieldError[] {
+function metadataProblems({ kind, options }: ApiWrite, given: ObjectMeta, before: ObjectMeta): FieldError[] {
   const isAdded = (finalizer: string): boolean => !before.finalizers?.includes(finalizer)
   const hasBothPolicies = ['orphan', 'foregroundDeletion'].every((name) => given.finalizers?.includes(name))
   const refused = {
@@ -296,12 +303,12 @@ function metadataProblems({ kind, options }: Write, given: ObjectMeta, before: O
     .map(([field]) => ({ type: 'FieldValueInvalid', field: `metadata.${field}`, message: 'Invalid value' }))
 }
 
-function checkPreconditions({ kind, name }: Write, wanted: ObjectMeta, { metadata }: KubeObject): void {
+function checkPreconditions({ kind, name }: ApiWrite, wanted: ObjectMeta, { metadata }: KubeObject): void {
   for (const field of ['uid', 'resourceVersion'] as const)
     if (wanted[field] && wanted[field] !== metadata[field]) throw conflict(kind, name)
 }
 
-function deleted(write: Write, before: KubeObject, { nowMs }: WriteContext): KubeObject {
+function deleted(write: ApiWrite, before: KubeObject, { nowMs }: WriteContext): KubeObject {
   const { kind, options } = write
   checkPreconditions(write, options.preconditions ?? {}, before)
   if (isAboutToBeRemoved(before)) return before
@@ -318,7 +325,7 @@ function deleted(write: Write, before: KubeObject, { nowMs }: WriteContext): Kub
   const finalized = withMetadata(before, { finalizers: wanted.length > 0 ? wanted : undefined })
   if (deletionTimestamp !== undefined && !deletionGracePeriodSeconds) return finalized
   const marked = withMetadata(finalized, {
-    deletionTimestamp: (seconds === 0 && deletionTimestamp) || formatTime(nowMs + seconds * 1000),
+    deletionTimestamp: (seconds === 0 && deletionTimestamp) || formatApiTime(nowMs + seconds * 1000),
     deletionGracePeriodSeconds: seconds,
     generation: generation && deletionTimestamp === undefined ? generation + 1 : generation,
   })

@@ -5,7 +5,7 @@ import { ApiError, invalid, pageNotFound } from '../../api/meta/status.ts'
 import type { ByteSource, HttpRequest, HttpResponse } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { readAll } from '../../platform/async/read-all.ts'
-import type { Write } from '../model/api-backend.ts'
+import type { ApiWrite } from '../model/api-backend.ts'
 import { discoveryOf } from '../model/discovery.ts'
 import { TestApi } from './test-api.ts'
 
@@ -107,8 +107,12 @@ function targetOf(kinds: readonly Kind[], path: string): Target {
   return { kind, namespace: isScoped ? rest[1] : undefined, name, subresource }
 }
 
-function writeOf({ method, url, headers }: HttpRequest, target: Target, body: KubeObject | undefined): Write {
-  const verbs: Readonly<Record<string, Write['verb']>> = { POST: 'create', PUT: 'update', PATCH: 'patch' }
+function writeOf(
+  { method, url, headers }: HttpRequest,
+  target: Target,
+  body: KubeObject | undefined,
+): ApiWrite {
+  const verbs: Readonly<Record<string, ApiWrite['verb']>> = { POST: 'create', PUT: 'update', PATCH: 'patch' }
   const type = /strategic|apply|merge|json/.exec(headers['content-type'] ?? '')?.[0]
   const query = Object.fromEntries(new URL(url, 'http://fake').searchParams)
   return {

@@ -1,19 +1,19 @@
 /** The model API for unit tests: without latency or random faults, and with a way to arrange any state. */
-import { catalog } from '../../api/catalog.ts'
+import { kindCatalog } from '../../api/catalog.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { deepClone, trusted } from '../../api/meta/json.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
 import { withSpecAndStatus } from '../../api/meta/spec-and-status.ts'
 import { expired } from '../../api/meta/status.ts'
-import { formatTime } from '../../api/meta/time.ts'
+import { formatApiTime } from '../../api/meta/time.ts'
 import type { Persisted } from '../../api/persisted.ts'
 import { priorityClasses } from '../../api/scheduling/priority-class.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { NetworkError } from '../../platform/network.ts'
 import { seededRandom } from '../../platform/random.ts'
 import type {
-  ApiClient,
+  ComponentClient,
   ApiObject,
   DeleteCallOptions,
   WatchEvent,
@@ -21,23 +21,23 @@ import type {
   WatchStream,
 } from '../api-client.ts'
 import { objectKey } from '../informer.ts'
-import { type ApiBackend, type Collection, clientOf, type Write } from '../model/api-backend.ts'
+import { type ApiBackend, type Collection, clientOfBackend, type ApiWrite } from '../model/api-backend.ts'
 import { emptyClient } from '../model/discovery.ts'
 import { ModelApi } from '../model/model-api.ts'
 import { ObjectLog } from '../model/object-log.ts'
-import { Selection } from '../model/read-model.ts'
+import { ModelSelection } from '../model/read-model.ts'
 
 const origin = { author: 'user', process: 'test' }
 
 export class TestApi {
   readonly objects: ObjectLog
   /** The served kinds. */
-  kinds: readonly Kind[] = catalog
+  kinds: readonly Kind[] = kindCatalog
   /** Makes every call of `client` fail with ECONNREFUSED. */
   isDown = false
   /** By resource, the error of its new lists and watches. */
   readonly readErrors = new Map<string, Error>()
-  readonly client: ApiClient
+  readonly client: ComponentClient
   readonly #model: ModelApi
   readonly #clock: Clock
   readonly #silenced: string[] = []
@@ -46,7 +46,7 @@ export class TestApi {
     this.#clock = clock
     this.objects = new ObjectLog(() => clock.monotonicMs())
     this.#model = new ModelApi({ clock, random: seededRandom(1n) }, this.objects)
-    this.client = clientOf(this.backend, () => origin, emptyClient)
+    this.client = clientOfBackend(this.backend, () => origin, emptyClient)
     // Mirror pods name this class, which every cluster has.
     const metadata = { name: 'system-node-critical' }
     this.set(priorityClasses, {
@@ -97,7 +97,7 @@ export class TestApi {
     const known = this.get(kind, namespace, name)?.metadata ?? {
       uid: `uid-${this.version}`,
       generation: 1,
-      creationTimestamp: formatTime(this.#clock.wallMs()),
+      creationTimestamp: formatApiTime(this.#clock.wallMs()),
     }
     const given = anyKind(kind).setDefaults(trusted(JSON.parse(JSON.stringify(object))))
     const metadata = deepClone({ ...known, ...object.metadata, namespace })
@@ -136,7 +136,7 @@ export class TestApi {
     options: DeleteCallOptions = {},
   ): void {
     const request = { kind: anyKind(kind), namespace, name, options }
-    const write: Write = {
+    const write: ApiWrite = {
       ...request,
       verb: 'delete',
       subresource: '',
@@ -163,14 +163,14 @@ export class TestApi {
   }
 
   #token(): unknown {
-    const expirationTimestamp = formatTime(this.#clock.wallMs() + 3_600_000)
+    const expirationTimestamp = formatApiTime(this.#clock.wallMs() + 3_600_000)
     return { status: { token: `token-${this.version}`, expirationTimestamp } }
   }
 
   #watch(collection: Collection, options: WatchOptions): WatchStream<KubeObject> {
     const from = Number(options.resourceVersion)
     if (from < this.#model.compactRevision) throw expired(`too old resource version: ${from}`)
-    const selection = new Selection(this.objects, collection, options)
+    const selection = new ModelSelection(this.objects, collection, options)
     const events: WatchEvent<KubeObject>[] = [...selection.eventsAfter(from)]
     if (options.resourceVersionMatch === 'CatchUp')
       events.push({ type: 'BOOKMARK', resourceVersion: String(this.version), isInitialEventsEnd: true })

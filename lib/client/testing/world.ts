@@ -3,7 +3,7 @@
  * through the real client and fake apiservers. Subclasses add the component under test.
  */
 import { type SimProcess, SimWorld } from '../../platform/sim/index.ts'
-import type { ApiClient, ApiClientConfig } from '../api-client.ts'
+import type { ComponentClient, ApiClientConfig } from '../api-client.ts'
 import { createApiClient } from '../create-client.ts'
 import { FakeCluster, startFakeApiserver } from './fake-apiserver.ts'
 
@@ -31,7 +31,7 @@ export class TestWorld extends SimWorld {
   }
 
   /** A new process with a client of its own. */
-  client(name: string, config?: Partial<ApiClientConfig>): { process: SimProcess; client: ApiClient } {
+  client(name: string, config?: Partial<ApiClientConfig>): { process: SimProcess; client: ComponentClient } {
     const process = this.startProcess({ name })
     const servers = this.servers.map((server) => `http://${server.name}:6443`)
     return { process, client: createApiClient(process.platform, { servers, userAgent: name, ...config }) }

@@ -13,7 +13,7 @@ import { UnsupportedFault } from '../target.ts'
 import {
   type FaultTarget,
   isMember,
-  type Layout,
+  type ProcessLayout,
   parseTarget,
   processesOf,
   processKindOf,
@@ -70,7 +70,7 @@ export function targetsIn(fault: ParsedFault): readonly FaultTarget[] {
   return fault.kind === 'partition' ? fault.groups.flat() : [fault.target]
 }
 
-export function processesUnder(layout: Layout, fault: ParsedFault): readonly string[] {
+export function processesUnder(layout: ProcessLayout, fault: ParsedFault): readonly string[] {
   return targetsIn(fault).flatMap((target) => processesOf(layout, target))
 }
 
@@ -78,7 +78,7 @@ export function processesUnder(layout: Layout, fault: ParsedFault): readonly str
  * Turns a fault of a schedule into one of the list. It must name no role. @throws FaultRefused,
  * UnsupportedFault
  */
-export function parseFault(layout: Layout, fault: UntimedFault): ParsedFault {
+export function parseFault(layout: ProcessLayout, fault: UntimedFault): ParsedFault {
   const given = parseTarget(fault.target, layout)
   if (fault.kind === 'split')
     return { kind: 'partition', groups: parsePartition(layout, [[fault.target, ...fault.with], fault.from]) }
@@ -89,7 +89,7 @@ export function parseFault(layout: Layout, fault: UntimedFault): ParsedFault {
     const others = next.map((name) => given.name.replace(own, name))
     return { kind: 'partition', groups: parsePartition(layout, [[given.name, ...others], ['rest']]) }
   }
-  if (hitsWholeTarget(fault)) return { ...fault, target: targetOf(layout, fault.kind, fault.target) }
+  if (hitsWholeTarget(fault)) return { ...fault, target: faultTargetOf(layout, fault.kind, fault.target) }
   // These topologies are those of the store.
   const fits = ['bridge', 'ring'].includes(fault.kind) ? isMember(given.name) : given.kind === 'process'
   const scope = { members: layout.processes.filter(isMember), hosts: layout.processes }
@@ -106,7 +106,7 @@ export function hitsWholeTarget(fault: UntimedFault): fault is UntimedFault & Fa
 }
 
 /** `kill n2` hits only the kubelet, and a process loses power with its machine. @throws FaultRefused */
-export function targetOf(layout: Layout, kind: TargetedKind, name: string): FaultTarget {
+export function faultTargetOf(layout: ProcessLayout, kind: TargetedKind, name: string): FaultTarget {
   const verb = kind === 'power-off' ? 'power off' : kind
   const given = parseTarget(name, layout)
   requireKnown(layout, verb, given)

@@ -5,7 +5,7 @@ import { SimWorld } from '../../platform/sim/index.ts'
 import { targetedSchedules } from '../arbitraries.ts'
 import type { UntimedFault } from '../fault.ts'
 import { ActiveFaults } from './active-faults.ts'
-import { act, describeActive, nameOf, remedyFor } from './commands.ts'
+import { applyAction, describeActive, remedyTargetOf, remedyFor } from './commands.ts'
 import { scheduledIn } from './injector.ts'
 import { type WantedState, wantedState } from './wanted-state.ts'
 
@@ -71,7 +71,7 @@ t.test('a change that fails at any step is undone, and the advice ends every fau
     }
     cluster.broken = ''
     for (const fault of faults.list().toReversed())
-      if (faults.list().includes(fault)) await act(faults, remedyFor(fault), [nameOf(fault)])
+      if (faults.list().includes(fault)) await applyAction(faults, remedyFor(fault), [remedyTargetOf(fault)])
     deepStrictEqual([faults.list(), cluster.apply, cluster.settle], [[], healthy, healthy])
   })
   await t.resolves(fc.assert(property))
@@ -90,19 +90,19 @@ t.test('a fault ends with its pod, and is reported as having ended then', async 
 
 t.test('a command ends the faults that are in its way, and names them', async (t) => {
   const { faults } = setUp()
-  await act(faults, 'kill', ['m1', 'a1'])
-  await act(faults, 'cut', ['n1'])
-  await act(faults, 'pause', ['n1'])
-  const [started] = await act(faults, 'start', ['m1'])
+  await applyAction(faults, 'kill', ['m1', 'a1'])
+  await applyAction(faults, 'cut', ['n1'])
+  await applyAction(faults, 'pause', ['n1'])
+  const [started] = await applyAction(faults, 'start', ['m1'])
   t.same(started?.ended?.map(describeActive), ['m1 is down', 'n1 is frozen'])
-  await t.rejects(act(faults, 'pause', ['m2', 'node/n9']), /the nodes are n1, n2, n3/)
+  await t.rejects(applyAction(faults, 'pause', ['m2', 'node/n9']), /the nodes are n1, n2, n3/)
   t.same(faults.list().map(describeActive), ['a1 is down', 'n1 is cut off'])
 })
 
 t.test('a successor completes a power cut, once', async (t) => {
   const first = setUp()
   const successor = setUp()
-  await act(first.faults, 'power-cut', ['n1'])
+  await applyAction(first.faults, 'power-cut', ['n1'])
   await successor.faults.sync(first.faults.list())
   await successor.faults.sync()
   t.same(successor.struck, ['power-cut'])
@@ -115,7 +115,7 @@ t.test('a successor adopts a partition with its number', async (t) => {
   await faults.sync(JSON.parse(handedOver))
   t.same(faults.list().map(describeActive), ['partition/2 separates m1 | rest'])
   t.equal(faults.wanted().cutLinks.length, 4)
-  await act(faults, 'heal', ['partition/2'])
+  await applyAction(faults, 'heal', ['partition/2'])
   t.same(faults.list(), [])
 })
 

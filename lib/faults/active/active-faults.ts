@@ -17,22 +17,22 @@ import {
   type TargetedFault,
   targetsIn,
 } from './active-fault.ts'
-import { type FaultTarget, isMember, isUnknown, type Layout } from './fault-target.ts'
+import { type FaultTarget, isMember, isUnknown, type ProcessLayout } from './fault-target.ts'
 import { type WantedState, wantedState } from './wanted-state.ts'
 
 /** What a new fault was seen to do. */
-export interface Outcome {
+export interface InjectionOutcome {
   readonly evidence?: string | undefined
 }
 
 /** By the id of a new fault. One that has nothing to report is absent. */
-export type Outcomes = ReadonlyMap<number, Outcome | 'hit nothing'>
+export type Outcomes = ReadonlyMap<number, InjectionOutcome | 'hit nothing'>
 
 export type WatchedFault = Exclude<ActiveFault, { kind: 'impairment' }>
 
 /** A change calls `prepare`, `apply`, `applyOnce` and `settle` in this order. Changes never overlap. */
 export interface FaultDriver {
-  layout(): Layout
+  layout(): ProcessLayout
   /** The `uid` of the present pod or claim of that name, if there is one. */
   identify?(target: FaultTarget): Promise<string | undefined>
   /** Completes a fault, and changes nothing. @throws FaultRefused, UnsupportedFault */
@@ -54,7 +54,7 @@ export interface FaultDriver {
 }
 
 /** The beginning or the end of a fault. */
-export interface FaultChange extends Outcome {
+export interface FaultChange extends InjectionOutcome {
   readonly fault: ActiveFault
   /** How long ago the change was observed. Unlike a time, an age means the same on the caller's clock. */
   readonly agoMs: number
@@ -84,7 +84,7 @@ export class ActiveFaults {
     this.#driver = driver
   }
 
-  get layout(): Layout {
+  get layout(): ProcessLayout {
     return this.#driver.layout()
   }
 

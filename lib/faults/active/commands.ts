@@ -3,16 +3,16 @@
  * keep their released spellings: `skedia cut` and its row in `status` stand for the kind `isolate`.
  */
 import { isDefined } from '../../platform/narrowing.ts'
-import { type Action, effectsOfActions, type FaultAction, isFaultAction } from '../actions.ts'
+import { type ProcessAction, effectsOfActions, type FaultAction, isFaultAction } from '../actions.ts'
 import { faultKinds, type KindOf } from '../fault.ts'
 import { describeImpairment } from '../impairments/impairment.ts'
 import { FaultRefused } from '../refusal.ts'
-import { type ActiveFault, isPowerLoss, processesUnder, targetOf, targetsIn } from './active-fault.ts'
+import { type ActiveFault, isPowerLoss, processesUnder, faultTargetOf, targetsIn } from './active-fault.ts'
 import type { ActiveFaults } from './active-faults.ts'
 import {
   describeProcess,
   type FaultTarget,
-  type Layout,
+  type ProcessLayout,
   parseTarget,
   processesOf,
   requireKnown,
@@ -40,25 +40,25 @@ export interface FaultRow {
   readonly id?: number
 }
 
-type Recovery = Exclude<Action, FaultAction>
+type Recovery = Exclude<ProcessAction, FaultAction>
 
 /** Applies an action to all targets at once. Roles must have been resolved. @throws FaultRefused */
-export async function act(
+export async function applyAction(
   faults: ActiveFaults,
-  action: Action,
+  action: ProcessAction,
   names: readonly string[],
 ): Promise<readonly ActionResult[]> {
   if (!isFaultAction(action)) return Promise.all(names.map((name) => recover(faults, action, name)))
   const effect = effectsOfActions[action]
-  const targets = names.map((name) => targetOf(faults.layout, effect.kind, name))
+  const targets = names.map((name) => faultTargetOf(faults.layout, effect.kind, name))
   const begun = await faults.begin(targets.map((target) => ({ ...effect, target })))
   return targets.map((target, at) => ({ ...begun[at], ...target, changed: begun[at] !== undefined }))
 }
 
 /** Begins a partition. @returns its name, such as `partition/1`, which `heal` takes @throws FaultRefused */
-export async function partition(faults: ActiveFaults, names: GroupNames): Promise<string> {
+export async function beginPartition(faults: ActiveFaults, names: GroupNames): Promise<string> {
   const begun = await faults.begin([{ kind: 'partition', groups: parsePartition(faults.layout, names) }])
-  return begun.map((one) => one && nameOf(one.fault)).join()
+  return begun.map((one) => one && remedyTargetOf(one.fault)).join()
 }
 
 async function recover(faults: ActiveFaults, action: Recovery, name: string): Promise<ActionResult> {
@@ -85,13 +85,13 @@ const canEnd: Record<Recovery, (fault: ActiveFault) => boolean> = {
 function faultsEndedBy(
   action: Recovery,
   target: FaultTarget,
-  layout: Layout,
+  layout: ProcessLayout,
   active: readonly ActiveFault[],
 ): readonly ActiveFault[] {
   const candidates = active.filter(canEnd[action])
   // 1. The faults that name the target, as `kill m2` does for `start m2`.
   const named = candidates.filter((fault) =>
-    [nameOf(fault), ...targetsIn(fault).map(({ name }) => name)].includes(target.name),
+    [remedyTargetOf(fault), ...targetsIn(fault).map(({ name }) => name)].includes(target.name),
   )
   // 2. Those that hit the target's processes under another name. A process cannot recover without its
   // machine, so `start m2` powers n2 on. Only `heal` also looks inwards: `heal n2` ends a fault of m2's disk.
@@ -106,7 +106,7 @@ function faultsEndedBy(
     .filter((fault) =>
       outer
         .filter(({ kind }) => isPowerLoss(kind) || kind === fault.kind)
-        .some((one) => processesUnder(layout, one).includes(nameOf(fault))),
+        .some((one) => processesUnder(layout, one).includes(remedyTargetOf(fault))),
     )
   return active.filter((fault) => outer.includes(fault) || inner.includes(fault))
 }
@@ -123,17 +123,17 @@ export function remedyFor({ kind }: ActiveFault | FaultRow): 'start' | 'resume' 
 }
 
 /** The target with which the action of `remedyFor` ends this fault. */
-export function nameOf(fault: ActiveFault): string {
+export function remedyTargetOf(fault: ActiveFault): string {
   if (fault.kind === 'partition') return `partition/${fault.number}`
   return targetsIn(fault).find(({ name }) => name !== 'supervisor')?.name ?? 'all'
 }
 
-export function rowOf(fault: Exclude<ActiveFault, { kind: 'impairment' }>): FaultRow {
+export function faultRowOf(fault: Exclude<ActiveFault, { kind: 'impairment' }>): FaultRow {
   const uids: [name: string, uid: string][] = []
   for (const one of targetsIn(fault))
     if (one.kind === 'pod' && one.uid !== undefined) uids.push([one.name, one.uid])
   const row = {
-    target: nameOf(fault),
+    target: remedyTargetOf(fault),
     ...(uids.length > 0 && { podUids: Object.fromEntries(uids) }),
     id: fault.id,
   }
@@ -153,6 +153,6 @@ export function describeRow(row: FaultRow): string {
 
 export function describeActive(fault: ActiveFault): string {
   if (fault.kind === 'impairment') return describeImpairment(fault.impairment)
-  const row = rowOf(fault)
+  const row = faultRowOf(fault)
   return describeRow(isOfProcess(fault) ? { ...row, target: describeProcess(row.target) } : row)
 }

@@ -15,7 +15,7 @@ export type FaultTarget = { readonly name: string } & (
   | { readonly kind: 'rest' | 'api' | 'partition' }
 )
 
-export interface Layout {
+export interface ProcessLayout {
   /** These include `supervisor`, which stands for the load balancer and the clients behind it. */
   readonly processes: readonly string[]
   /** Empty in a cluster without local machines. */
@@ -57,7 +57,7 @@ export function describeProcess(name: string): string {
 }
 
 /** `n2` is a machine if the layout has one of that name, and otherwise the kubelet. It need not exist. */
-export function parseTarget(name: string, layout?: Layout): FaultTarget {
+export function parseTarget(name: string, layout?: ProcessLayout): FaultTarget {
   if (layout?.machines.some((one) => one.name === name)) return { kind: 'machine', name, node: name }
   if (layout?.processes.includes(name)) return { kind: 'process', name }
   const [, prefix, rest = ''] = /^(\w+)\/(.+)$/.exec(name) ?? []
@@ -75,23 +75,23 @@ export function widened(target: FaultTarget): FaultTarget {
   return kind === 'process' && processKindOf(name) === 'kubelet' ? { kind: 'node', name, node: name } : target
 }
 
-export function processesOf({ processes, machines }: Layout, target: FaultTarget): readonly string[] {
+export function processesOf({ processes, machines }: ProcessLayout, target: FaultTarget): readonly string[] {
   if (target.kind === 'machine') return machines.find(({ name }) => name === target.name)?.processes ?? []
   if (target.kind !== 'node') return processes.filter((name) => name === target.name)
   return processes.filter((name) => isOnNode(name) && `n${name.slice(1)}` === target.node)
 }
 
-export function uidOf(target: FaultTarget): string | undefined {
+export function targetUidOf(target: FaultTarget): string | undefined {
   return 'uid' in target ? target.uid : undefined
 }
 
 /** Whether it is a process, node or machine that the cluster does not have. */
-export function isUnknown(layout: Layout, target: FaultTarget): boolean {
+export function isUnknown(layout: ProcessLayout, target: FaultTarget): boolean {
   return (target.kind === 'process' || 'node' in target) && processesOf(layout, target).length === 0
 }
 
 /** @throws FaultRefused */
-export function requireKnown(layout: Layout, verb: string, target: FaultTarget): void {
+export function requireKnown(layout: ProcessLayout, verb: string, target: FaultTarget): void {
   if (!isUnknown(layout, target)) return
   const nodes = layout.processes.filter((name) => processKindOf(name) === 'kubelet')
   const [what, names] = 'node' in target ? ['nodes', nodes] : ['processes', layout.processes]

@@ -2,7 +2,7 @@
 import type { Clock } from '../../platform/clock.ts'
 import type { UntimedFault } from '../fault.ts'
 import { describeHits } from '../impairments/impairment.ts'
-import type { Target } from '../target.ts'
+import type { InjectionTarget } from '../target.ts'
 import type { WitnessReport } from '../witness.ts'
 import { parseFault } from './active-fault.ts'
 import type { ActiveFaults, FaultChange } from './active-faults.ts'
@@ -21,7 +21,7 @@ export function scheduledIn(list: ActiveFaults): ScheduledFaults {
   }
 }
 
-export function injectorOf(clock: Clock, faults: ScheduledFaults): Target['inject'] {
+export function injectorOf(clock: Clock, faults: ScheduledFaults): InjectionTarget['inject'] {
   const begin = batched((all: readonly UntimedFault[]) => faults.begin(all))
   const end = batched(async (ids: readonly number[]) => {
     const ended = await faults.end(ids)

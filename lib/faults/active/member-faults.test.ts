@@ -1,7 +1,7 @@
 import t from 'tap'
 import { memberFaults } from './member-faults.ts'
 import { defined } from '../../platform/assert.ts'
-import { ClusterFixture, putOf } from '../../../store/cluster.fixture.ts'
+import { ClusterFixture, putTransaction } from '../../../store/cluster.fixture.ts'
 import { FaultPort } from '../impairments/fault-port.ts'
 import { parseImpairment } from '../impairments/impairment.ts'
 
@@ -27,7 +27,7 @@ async function impairable() {
   const client = cluster.client()
   const writeMs = async () => {
     const startMs = clock.monotonicMs()
-    await cluster.settle(client.txn(putOf('k', 'v')))
+    await cluster.settle(client.txn(putTransaction('k', 'v')))
     return clock.monotonicMs() - startMs
   }
   await writeMs()

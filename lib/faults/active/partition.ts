@@ -1,13 +1,13 @@
 /** Which side of a partition each process and pod is on. Pure. */
 import { isDefined } from '../../platform/narrowing.ts'
 import { isUsed } from '../impairments/impairment.ts'
-import type { Link } from '../links.ts'
+import type { NetworkLink } from '../links.ts'
 import { FaultRefused } from '../refusal.ts'
 import {
   type FaultTarget,
   isMember,
   isOnNode,
-  type Layout,
+  type ProcessLayout,
   parseTarget,
   processesOf,
   processKindOf,
@@ -29,7 +29,7 @@ export interface Sides {
 }
 
 /** @throws FaultRefused unless the partition would separate something */
-export function parsePartition(layout: Layout, names: GroupNames): Groups {
+export function parsePartition(layout: ProcessLayout, names: GroupNames): Groups {
   const refusal = (found: string) =>
     new FaultRefused('E_USAGE', `cannot partition into ${JSON.stringify(names)}`, found)
   const groups = names.map((group) => group.map((name) => widened(parseTarget(name, layout))))
@@ -57,7 +57,7 @@ export function parsePartition(layout: Layout, names: GroupNames): Groups {
   throw refusal('expected two or more groups that have links with each other')
 }
 
-export function sidesOf(layout: Layout, groups: Groups): Sides {
+export function sidesOf(layout: ProcessLayout, groups: Groups): Sides {
   const processes = Object.fromEntries(layout.processes.map((name) => [name, sideOf(layout, groups, name)]))
   // The load balancer goes with the quorum. Otherwise the pods of a minority of machines would reach the
   // majority through it.
@@ -83,7 +83,7 @@ export function sidesOf(layout: Layout, groups: Groups): Sides {
  * 3. `rest`, if any group names a peer: a process of its kind, another node or another machine.
  * 4. `api`, if the process is part of the control plane.
  */
-function sideOf(layout: Layout, groups: Groups, process: string): Side {
+function sideOf(layout: ProcessLayout, groups: Groups, process: string): Side {
   const contains = (target: FaultTarget) => processesOf(layout, target).includes(process)
   const isPeer = ({ kind, name }: FaultTarget) =>
     (kind === 'process' && processKindOf(name) === processKindOf(process)) ||
@@ -107,9 +107,9 @@ function areApart(one: Side, other: Side): boolean {
 }
 
 /** The links between processes on different sides. */
-export function linksAcross({ processes }: Pick<Sides, 'processes'>): readonly Link[] {
+export function linksAcross({ processes }: Pick<Sides, 'processes'>): readonly NetworkLink[] {
   const names = Object.keys(processes)
   return names
-    .flatMap((from) => names.map((to): Link => [from, to]))
+    .flatMap((from) => names.map((to): NetworkLink => [from, to]))
     .filter(([from, to]) => areApart(processes[from], processes[to]) && isUsed([from, to]))
 }

@@ -19,7 +19,7 @@ import {
   targetsIn,
 } from './active-fault.ts'
 import type { Outcomes, WatchedFault } from './active-faults.ts'
-import { type FaultTarget, type Layout, uidOf } from './fault-target.ts'
+import { type FaultTarget, type ProcessLayout, targetUidOf } from './fault-target.ts'
 
 const lookupTimeoutMs = 1_000
 
@@ -54,7 +54,7 @@ export async function applyOnceToSimulatedPods(
 ): Promise<Outcomes> {
   const hasHit = async (fault: TargetedFault): Promise<boolean> => {
     if (!isAppliedBy('simulated-pods', fault)) return false
-    const uid = uidOf(fault.target)
+    const uid = targetUidOf(fault.target)
     switch (fault.kind) {
       case 'kill':
         return uid === undefined || (await Promise.all(kill(uid))).includes(true)
@@ -79,7 +79,11 @@ export interface ProcessObserver {
 }
 
 /** Implements `FaultDriver.watch` for processes, and for the pods and nodes that are simulated. */
-export function watchProcesses(observer: ProcessObserver, layout: Layout, fault: WatchedFault): FaultWatch {
+export function watchProcesses(
+  observer: ProcessObserver,
+  layout: ProcessLayout,
+  fault: WatchedFault,
+): FaultWatch {
   const processes = processesUnder(layout, fault)
   const states = () => processes.map((name) => observer.stateOf(name))
   return async () => {
@@ -87,7 +91,7 @@ export function watchProcesses(observer: ProcessObserver, layout: Layout, fault:
     switch (fault.kind) {
       case 'kill':
       case 'power-off': {
-        const uid = uidOf(fault.target)
+        const uid = targetUidOf(fault.target)
         if (uid !== undefined) return downReport(!(await observer.isPodRunning(uid)))
         return downReport(states().every((state) => state === 'down'))
       }
@@ -117,6 +121,6 @@ export function admitWithSimulatedPods(fault: ParsedFault): void {
   const found = 'pods are simulated in this cluster, so they can only be killed; this needs the runc runtime'
   if (pod ? fault.kind !== 'kill' : needsRealPods(fault.kind))
     throw new FaultRefused('E_USAGE', attempted, found)
-  if (pod && uidOf(pod) === undefined)
+  if (pod && targetUidOf(pod) === undefined)
     throw new PodRefused('E_NOT_RUNNING', attempted, 'no node runs such a pod')
 }

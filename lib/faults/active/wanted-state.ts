@@ -4,9 +4,9 @@
  */
 import { assert, defined, unreachable } from '../../platform/assert.ts'
 import { type ActiveImpairment, delayMsMax } from '../impairments/impairment.ts'
-import type { Link } from '../links.ts'
+import type { NetworkLink } from '../links.ts'
 import { type ActiveFault, isInstant, type TargetedFault } from './active-fault.ts'
-import { type FaultTarget, isMember, type Layout, processesOf, uidOf } from './fault-target.ts'
+import { type FaultTarget, isMember, type ProcessLayout, processesOf, targetUidOf } from './fault-target.ts'
 import { linksAcross, type Sides, sidesOf } from './partition.ts'
 
 /**
@@ -27,7 +27,7 @@ export interface WantedState {
   /** The nodes that have lost their containers and memory. */
   readonly nodesOff: Set<string>
   /** The links between processes that carry nothing, apart from those of `impairments`. */
-  readonly cutLinks: Link[]
+  readonly cutLinks: NetworkLink[]
   readonly impairments: ActiveImpairment[]
   readonly network: WantedNetwork
   readonly fullDisks: FaultTarget[]
@@ -58,7 +58,7 @@ export function namesPods({ podLinks, partitions }: WantedNetwork): boolean {
 /** By the name of a node or the UID of a pod. A link that is silent loses 100 %. */
 type DegradedLinks = Record<string, { readonly dropPercent: number; readonly delayMs: number }>
 
-export function wantedState(layout: Layout, faults: readonly ActiveFault[]): WantedState {
+export function wantedState(layout: ProcessLayout, faults: readonly ActiveFault[]): WantedState {
   const wanted: WantedState = {
     processes: new Map(),
     isolated: new Map(),
@@ -79,13 +79,13 @@ export function wantedState(layout: Layout, faults: readonly ActiveFault[]): Wan
 }
 
 /** The links between processes that the partitions among `faults` cut. */
-export function partitionedLinks(layout: Layout, faults: readonly ActiveFault[]): Link[] {
+export function partitionedLinks(layout: ProcessLayout, faults: readonly ActiveFault[]): NetworkLink[] {
   return faults
     .filter((fault) => fault.kind === 'partition')
     .flatMap((fault) => linksAcross(sidesOf(layout, fault.groups)))
 }
 
-function addEffect(wanted: WantedState, layout: Layout, fault: TargetedFault): void {
+function addEffect(wanted: WantedState, layout: ProcessLayout, fault: TargetedFault): void {
   const { target } = fault
   const own = processesOf(layout, target)
   const apart = {
@@ -102,7 +102,7 @@ function addEffect(wanted: WantedState, layout: Layout, fault: TargetedFault): v
     wanted.network.silentProcesses.push(...own)
   }
   const hold = (): void => {
-    const uid = uidOf(target)
+    const uid = targetUidOf(target)
     if (uid !== undefined) wanted.heldPods.add(uid)
   }
   switch (fault.kind) {
@@ -153,7 +153,7 @@ function addEffect(wanted: WantedState, layout: Layout, fault: TargetedFault): v
 /** Delays add up, and losses are independent. */
 function degrade(network: WantedNetwork, target: FaultTarget, dropPercent: number, delayMs: number): void {
   const links = 'node' in target ? network.nodeLinks : network.podLinks
-  const key = 'node' in target ? target.node : defined(uidOf(target), `the UID of ${target.name}`)
+  const key = 'node' in target ? target.node : defined(targetUidOf(target), `the UID of ${target.name}`)
   const former = links[key] ?? { dropPercent: 0, delayMs: 0 }
   links[key] = {
     dropPercent: 100 - ((100 - former.dropPercent) * (100 - dropPercent)) / 100,

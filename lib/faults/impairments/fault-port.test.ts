@@ -2,7 +2,7 @@ import t from 'tap'
 import type { GrpcHandler } from '../../platform/grpc.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { fetchText } from '../../platform/connections/http-text.ts'
-import type { Link } from '../links.ts'
+import type { NetworkLink } from '../links.ts'
 import { FaultPort } from './fault-port.ts'
 
 const address = { host: 'a1', port: 1 }
@@ -38,7 +38,7 @@ async function connected(member?: string) {
         () => seen.push('timeout'),
       )
     },
-    cut: (...links: readonly Link[]) =>
+    cut: (...links: readonly NetworkLink[]) =>
       client.actions.get('impair')?.({ peers: { a1: 'a1:1' }, impairments: [{ kind: 'cut', links }] }),
     after: (timeMs: number) => world.run(timeMs).then(() => seen.splice(0)),
   }

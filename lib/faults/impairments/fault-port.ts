@@ -17,7 +17,7 @@ import type { Platform } from '../../platform/platform.ts'
 import { DelayLine } from './delay-line.ts'
 import { impairedNetwork } from './impaired-network.ts'
 import { type ActiveImpairment, actorsOf, type Impairment, parseImpairment } from './impairment.ts'
-import { type Direction, LinkGate } from './link-gate.ts'
+import { type LinkDirection, LinkGate } from './link-gate.ts'
 
 export interface FaultPortRequest {
   /** By name, the `host:port` of each process that the receiver dials. */
@@ -123,7 +123,7 @@ export class FaultPort<P extends Pick<Platform, 'clock' | 'disk' | 'network'> = 
     return sum
   }
 
-  #isOn(impairment: Impairment, remote: string, direction: Direction): boolean {
+  #isOn(impairment: Impairment, remote: string, direction: LinkDirection): boolean {
     if (!('links' in impairment)) return false
     const isRemote = (name: string): boolean => this.#peers.get(name) === remote
     // Raft sends only on connections that it dialled, so both directions of those belong to one link.

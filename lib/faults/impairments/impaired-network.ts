@@ -27,7 +27,7 @@ import {
   socketPathOf,
 } from '../../platform/network.ts'
 import { DelayLine } from './delay-line.ts'
-import type { Direction, LinkGate, Remote } from './link-gate.ts'
+import type { LinkDirection, LinkGate, Remote } from './link-gate.ts'
 
 /** `delayMsOf` is called for each frame that is sent on a dialled connection, and for each blocked dial. */
 export function impairedNetwork(
@@ -220,7 +220,7 @@ function impairedChannel(gate: LinkGate, remote: string, inner: GrpcChannel, clo
   return {
     unary: async (path, message, options = {}) => {
       const { timeoutMs = Number.POSITIVE_INFINITY, signal: parent } = options
-      const pass = (direction: Direction) =>
+      const pass = (direction: LinkDirection) =>
         gate.isCut(remote, direction) &&
         withDeadline({ clock, timeoutMs, parent, attempted: path }, async (signal) =>
           gate.wait(remote, direction, signal),

@@ -6,12 +6,12 @@ import { trusted } from '../../api/meta/json.ts'
 import { unreachable } from '../../platform/assert.ts'
 import { processKindOf } from '../active/fault-target.ts'
 import { type FaultEffect, isAppliedBy, type UntimedFault } from '../fault.ts'
-import { type Link, type LinkScope, linksOf } from '../links.ts'
+import { type NetworkLink, type LinkScope, linksOf } from '../links.ts'
 import { FaultRefused } from '../refusal.ts'
 import type { Undo } from '../target.ts'
 
 export type Impairment = (
-  | (({ readonly kind: 'cut' } | FaultEffect<'delay'>) & { readonly links: readonly Link[] })
+  | (({ readonly kind: 'cut' } | FaultEffect<'delay'>) & { readonly links: readonly NetworkLink[] })
   | (FaultEffect<'slow-disk' | 'hung-disk' | 'clock-jump' | 'clock-drift'> & { readonly member: string })
 ) & {
   /** How long the impairment lasts. Default: until it is removed. */
@@ -19,7 +19,7 @@ export type Impairment = (
 }
 
 /** Cuts all links between the groups. Unlisted members form one more group. */
-export interface Partition {
+export interface NetworkPartition {
   readonly kind: 'partition'
   readonly groups: readonly (readonly string[])[]
   readonly forMs?: number | undefined
@@ -74,7 +74,7 @@ export function impairmentOf(fault: UntimedFault, scope: LinkScope): Impairment 
   }
 }
 
-/** Takes an `Impairment` or a `Partition` of `members`. @throws FaultRefused */
+/** Takes an `Impairment` or a `NetworkPartition` of `members`. @throws FaultRefused */
 export function parseImpairment(
   value: unknown,
   members: readonly string[],
@@ -118,12 +118,12 @@ function dials(from: string, to: string): boolean {
 }
 
 /** Whether one of the two processes dials the other. */
-export function isUsed([from, to]: Link): boolean {
+export function isUsed([from, to]: NetworkLink): boolean {
   return dials(from, to) || dials(to, from)
 }
 
 /** A link is impaired by the side that dials, which between two members is the sender. */
-function actorOf([from, to]: Link): string {
+function actorOf([from, to]: NetworkLink): string {
   return dials(from, to) ? from : to
 }
 
@@ -184,17 +184,20 @@ function listOf(name: string, value: unknown): readonly unknown[] {
     : refuse(`${name} must be lists of members' names`, value)
 }
 
-function linkOf(names: readonly string[]): Link {
+function linkOf(names: readonly string[]): NetworkLink {
   const [from, to] = names
   if (names.length !== 2 || !from || !to || from === to) refuse('a link is two different members', names)
   return isUsed([from, to]) ? [from, to] : refuse('these processes have no link', names)
 }
 
-function linksBetween(groups: readonly (readonly string[])[], members: readonly string[]): readonly Link[] {
+function linksBetween(
+  groups: readonly (readonly string[])[],
+  members: readonly string[],
+): readonly NetworkLink[] {
   if (new Set(groups.flat()).size < groups.flat().length) refuse('a member can be in one group only', groups)
   const groupOf = (member: string): number => groups.findIndex((group) => group.includes(member))
   const links = members.flatMap((from) =>
-    members.filter((to) => groupOf(from) !== groupOf(to)).map((to): Link => [from, to]),
+    members.filter((to) => groupOf(from) !== groupOf(to)).map((to): NetworkLink => [from, to]),
   )
   return links.length > 0 ? links : refuse('a partition needs members on two sides', groups)
 }

@@ -2,13 +2,13 @@
 import type { Clock, Timer } from '../../platform/clock.ts'
 import { untilAborted } from '../../platform/async/signals.ts'
 
-export type Direction = 'in' | 'out'
+export type LinkDirection = 'in' | 'out'
 
 /** The `host:port` that was dialled, or undefined for a connection that was accepted. */
 export type Remote = string | undefined
 
 /** Runs one event of a stream, now or when its link heals. Returns false if the event is lost. */
-export type Pass = (direction: Direction, event: () => void) => boolean
+export type GatedDelivery = (direction: LinkDirection, event: () => void) => boolean
 
 /** The time after which a real connection gives up on a silent peer. */
 const silenceMsMax = 45_000
@@ -16,10 +16,10 @@ const silenceMsMax = 45_000
 export class LinkGate {
   /** Whether a cut loses the frames and messages of a stream. Otherwise they arrive when the link heals. */
   readonly isLossy: boolean
-  readonly #held = new Set<{ remote: Remote; direction: Direction; event: () => void }>()
+  readonly #held = new Set<{ remote: Remote; direction: LinkDirection; event: () => void }>()
   readonly #clock: Clock
   readonly #listeners = new Set<() => void>()
-  #isCut: (remote: Remote, direction: Direction) => boolean = () => false
+  #isCut: (remote: Remote, direction: LinkDirection) => boolean = () => false
 
   constructor(clock: Clock, { isLossy }: { readonly isLossy: boolean }) {
     this.#clock = clock
@@ -27,7 +27,7 @@ export class LinkGate {
   }
 
   /** Releases the held events of the links that are no longer cut, in order. */
-  set(isCut: (remote: Remote, direction: Direction) => boolean): void {
+  set(isCut: (remote: Remote, direction: LinkDirection) => boolean): void {
     // `#isCut` changes last, so that what a released event causes cannot overtake an event that is still
     // held.
     for (const held of this.#held) {
@@ -55,18 +55,18 @@ export class LinkGate {
     }
   }
 
-  isCut(remote: Remote, direction: Direction): boolean {
+  isCut(remote: Remote, direction: LinkDirection): boolean {
     return this.#isCut(remote, direction)
   }
 
   /** Runs `event` now, or when the link heals. */
-  run(remote: Remote, direction: Direction, event: () => void): void {
+  run(remote: Remote, direction: LinkDirection, event: () => void): void {
     if (this.#isCut(remote, direction)) this.#held.add({ remote, direction, event })
     else event()
   }
 
   /** Undefined if there is nothing to wait for. @throws the signal's reason */
-  wait(remote: Remote, direction: Direction, signal?: AbortSignal): Promise<void> | undefined {
+  wait(remote: Remote, direction: LinkDirection, signal?: AbortSignal): Promise<void> | undefined {
     if (!this.#isCut(remote, direction)) return undefined
     const held = { remote, direction, event: (): void => {} }
     this.#held.add(held)
@@ -80,7 +80,7 @@ export class LinkGate {
    * An ordered stream must not continue after a gap. Once it has lost an event it loses all later ones, and
    * `reset` is called when the link heals.
    */
-  stream(remote: Remote, reset: () => void): Pass {
+  stream(remote: Remote, reset: () => void): GatedDelivery {
     let hasGap = false
     return (direction, event) => {
       if (hasGap) return false

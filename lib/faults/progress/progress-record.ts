@@ -24,7 +24,7 @@ export interface Success {
   readonly endMs: number
 }
 
-export interface Gap {
+export interface ProgressGap {
   /** The longest time without a success. That gap may not have ended yet. */
   readonly gapMs: number
   /** When the longest gap began. */
@@ -36,13 +36,13 @@ export interface Gap {
   readonly resumedMs: number | undefined
 }
 
-export interface WorkGap extends Gap {
+export interface WorkGap extends ProgressGap {
   readonly kind: ProgressKind
   readonly lastError: string | undefined
 }
 
 /** The gap in the period from `sinceMs` to `nowMs`. The successes must be in order of their ends. */
-export function gapOf(successes: readonly Success[], sinceMs: number, nowMs: number): Gap {
+export function gapOf(successes: readonly Success[], sinceMs: number, nowMs: number): ProgressGap {
   const recent = successes.slice(successes.findLastIndex(({ endMs }) => endMs < sinceMs) + 1)
   let gapMs = 0
   let fromMs = sinceMs

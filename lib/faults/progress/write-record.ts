@@ -1,6 +1,6 @@
 /** Computes failover statistics from a probe's write records. Pure. Times are on the monotonic clock. */
 import { isDefined } from '../../platform/narrowing.ts'
-import { type Gap, gapOf } from './progress-record.ts'
+import { type ProgressGap, gapOf } from './progress-record.ts'
 
 /** The times at which one write was sent and, if it succeeded, acknowledged. */
 export interface WriteRecord {
@@ -40,7 +40,7 @@ export function failoverStatsOf(records: readonly WriteRecord[], faultMs: number
 }
 
 /** The gap in the acknowledgements between `sinceMs` and the last acknowledgement. */
-export function gapInWrites(records: readonly WriteRecord[], sinceMs: number): Gap {
+export function gapInWrites(records: readonly WriteRecord[], sinceMs: number): ProgressGap {
   const successes = records
     .map(({ sentMs, ackedMs }) => (ackedMs === undefined ? undefined : { startMs: sentMs, endMs: ackedMs }))
     .filter(isDefined)

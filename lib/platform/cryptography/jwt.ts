@@ -3,14 +3,14 @@ import { type Crypto, type SignMethod, signMethods } from '../crypto.ts'
 
 const encoder = new TextEncoder()
 
-export type Claims = Readonly<Record<string, unknown>>
+export type JwtClaims = Readonly<Record<string, unknown>>
 
 /** A parsed, unverified token. */
 export interface Jwt {
   readonly method: SignMethod
   /** Empty if the header has no `kid`. */
   readonly keyId: string
-  readonly claims: Claims
+  readonly claims: JwtClaims
   readonly signed: { readonly bytes: Uint8Array; readonly signature: Uint8Array }
 }
 
@@ -36,7 +36,7 @@ export function accountTokenMethodOf(crypto: Pick<Crypto, 'isKeyOf'>, publicKey:
 export function signJwt(
   crypto: Pick<Crypto, 'sign'>,
   key: { readonly method: SignMethod; readonly privateKey: string; readonly keyId?: string },
-  claims: Claims,
+  claims: JwtClaims,
 ): string {
   const header = encodePart({
     alg: key.method,
@@ -74,7 +74,7 @@ export function verifyJwt(
   crypto: Pick<Crypto, 'verify'>,
   { method, publicKeys }: { readonly method: SignMethod; readonly publicKeys: readonly string[] },
   token: string,
-): Claims | undefined {
+): JwtClaims | undefined {
   const jwt = parseJwt(token)
   if (jwt?.method !== method) return undefined
   return publicKeys.some((publicKey) => crypto.verify({ method, publicKey }, jwt.signed))
@@ -82,11 +82,11 @@ export function verifyJwt(
     : undefined
 }
 
-function encodePart(value: Claims): string {
+function encodePart(value: JwtClaims): string {
   return Buffer.from(JSON.stringify(value), 'utf8').toString('base64url')
 }
 
-function decodePart(part: string): Claims | undefined {
+function decodePart(part: string): JwtClaims | undefined {
   try {
     const value: unknown = JSON.parse(Buffer.from(part, 'base64url').toString('utf8'))
     return typeof value === 'object' && value !== null && !Array.isArray(value) ? { ...value } : undefined

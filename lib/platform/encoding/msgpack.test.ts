@@ -1,5 +1,5 @@
 import t from 'tap'
-import { createPackr, showValue } from './msgpack.ts'
+import { createPackr, describeDecoded } from './msgpack.ts'
 
 /** Nested pairs of references: 2^depth values in about 13 bytes per level. */
 function folded(depth: number): Buffer {
@@ -21,8 +21,8 @@ void t.test('references are refused', (t) => {
 
 void t.test('any decoded value can be described safely', (t) => {
   const hostile = { toString: 1, valueOf: 1 }
-  const all = ['text', 7, true, null, undefined, [hostile], hostile].map(showValue)
+  const all = ['text', 7, true, null, undefined, [hostile], hostile].map(describeDecoded)
   t.same(all, ['text', '7', 'true', 'null', 'undefined', 'a list', 'object'])
-  t.equal(showValue('long'.repeat(1000)).length, 50)
+  t.equal(describeDecoded('long'.repeat(1000)).length, 50)
   t.end()
 })

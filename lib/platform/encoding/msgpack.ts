@@ -12,7 +12,7 @@ export function createPackr(): Packr {
  * Describes a decoded value for an error message. Anything but a short string, number or boolean is shown
  * only by type, because untrusted input may be huge or override `toString`.
  */
-export function showValue(value: unknown): string {
+export function describeDecoded(value: unknown): string {
   if (typeof value === 'string') return value.slice(0, 50)
   if (typeof value === 'number' || typeof value === 'bigint' || typeof value === 'boolean') return `${value}`
   if (value === null) return 'null'

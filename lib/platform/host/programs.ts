@@ -11,7 +11,7 @@ import { systemDirectories } from '../processes.ts'
 
 type Environment = Readonly<Record<string, string | undefined>>
 
-export interface Program {
+export interface HostProgram {
   /** `cni` stands for the CNI plugins. */
   readonly name: string
   /**
@@ -34,35 +34,39 @@ const managers = [
 ] as const
 const cniPackages = 'containernetworking-plugins containernetworking-plugins cni-plugins cni-plugins'
 
-const rows: readonly (readonly [names: string, need: Program['need'], purpose: string, packages: string])[] =
+const rows: readonly (readonly [
+  names: string,
+  need: HostProgram['need'],
+  purpose: string,
+  packages: string,
+])[] = [
+  ['runc', 'kubelet', 'containers', 'runc'],
+  ['ip', 'kubelet', 'the network of nodes and pods', 'iproute2 iproute iproute2 iproute2'],
+  ['nft', 'cluster', 'Services', 'nftables'],
+  ['nsenter unshare', 'kubelet', 'namespaces', 'util-linux'],
+  ['mount umount', 'kubelet', 'volumes', 'mount util-linux util-linux util-linux'],
+  ['perl', 'kubelet', 'the container shim', 'perl-base perl-interpreter perl perl'],
+  ['tar', 'kubelet', 'image archives', 'tar'],
+  ['cni', 'cluster', 'the network of pods', cniPackages],
+  ['slirp4netns', 'rootless', 'outbound traffic', 'slirp4netns'],
+  ['newuidmap newgidmap', 'rootless', 'subordinate ids', 'uidmap shadow-utils shadow shadow-subids'],
+  ['cat chgrp chmod env id ln mkdir mkfifo mktemp', 'core', 'containers', 'coreutils'],
+  ['rm rmdir sha256sum sleep stat sync true', 'core', 'containers', 'coreutils'],
+  ['gzip', 'core', 'image layers', 'gzip'],
+  ['busybox', 'feature', 'the built-in images', 'busybox-static busybox busybox busybox-static'],
   [
-    ['runc', 'kubelet', 'containers', 'runc'],
-    ['ip', 'kubelet', 'the network of nodes and pods', 'iproute2 iproute iproute2 iproute2'],
-    ['nft', 'cluster', 'Services', 'nftables'],
-    ['nsenter unshare', 'kubelet', 'namespaces', 'util-linux'],
-    ['mount umount', 'kubelet', 'volumes', 'mount util-linux util-linux util-linux'],
-    ['perl', 'kubelet', 'the container shim', 'perl-base perl-interpreter perl perl'],
-    ['tar', 'kubelet', 'image archives', 'tar'],
-    ['cni', 'cluster', 'the network of pods', cniPackages],
-    ['slirp4netns', 'rootless', 'outbound traffic', 'slirp4netns'],
-    ['newuidmap newgidmap', 'rootless', 'subordinate ids', 'uidmap shadow-utils shadow shadow-subids'],
-    ['cat chgrp chmod env id ln mkdir mkfifo mktemp', 'core', 'containers', 'coreutils'],
-    ['rm rmdir sha256sum sleep stat sync true', 'core', 'containers', 'coreutils'],
-    ['gzip', 'core', 'image layers', 'gzip'],
-    ['busybox', 'feature', 'the built-in images', 'busybox-static busybox busybox busybox-static'],
-    [
-      'conntrack',
-      'feature',
-      'failover of UDP Services',
-      'conntrack conntrack-tools conntrack-tools conntrack-tools',
-    ],
-    ['iptables', 'feature', 'hostPort', 'iptables iptables-nft iptables iptables'],
-    ['zstd', 'feature', 'zstd-compressed images', 'zstd'],
-    ['du', 'feature', 'eviction under disk pressure', 'coreutils'],
-    ['find', 'feature', 'fsGroup and moved volumes', 'findutils'],
-  ]
+    'conntrack',
+    'feature',
+    'failover of UDP Services',
+    'conntrack conntrack-tools conntrack-tools conntrack-tools',
+  ],
+  ['iptables', 'feature', 'hostPort', 'iptables iptables-nft iptables iptables'],
+  ['zstd', 'feature', 'zstd-compressed images', 'zstd'],
+  ['du', 'feature', 'eviction under disk pressure', 'coreutils'],
+  ['find', 'feature', 'fsGroup and moved volumes', 'findutils'],
+]
 
-export const programs: readonly Program[] = rows.flatMap(([names, need, purpose, packages]) =>
+export const hostPrograms: readonly HostProgram[] = rows.flatMap(([names, need, purpose, packages]) =>
   names.split(' ').map((name) => ({ name, need, purpose, packages: packages.split(' ') })),
 )
 
@@ -102,23 +106,23 @@ export function findCniPlugin(files: Files, env: Environment, name: string): str
 export function missingPrograms(
   files: Files,
   env: Environment,
-  ...needs: readonly Program['need'][]
-): readonly Program[] {
-  const isUsable = ({ name, need }: Program): boolean => {
+  ...needs: readonly HostProgram['need'][]
+): readonly HostProgram[] {
+  const isUsable = ({ name, need }: HostProgram): boolean => {
     if (name === 'cni') return findCniPlugin(files, env, 'bridge') !== undefined
     if (name === 'busybox') return findStaticBusybox(files, env) !== undefined
     // BusyBox's versions of tar, ip and others, as on Alpine, lack options that the kubelet uses.
     const [path] = pathsOf(files, env, name)
     return path !== undefined && (need === 'core' || !canonicalPath(files, path).endsWith('/busybox'))
   }
-  return programs.filter((program) => needs.includes(program.need) && !isUsable(program))
+  return hostPrograms.filter((program) => needs.includes(program.need) && !isUsable(program))
 }
 
 /** Undefined if the machine has none of the known package managers. */
 export function installCommand(
   files: Files,
   env: Environment,
-  wanted: readonly Program[],
+  wanted: readonly HostProgram[],
   action: 'install' | 'reinstall' = 'install',
 ): string | undefined {
   const column = managers.findIndex(({ name }) => hasProgram(files, env, name))

@@ -18,7 +18,7 @@ const serversMax = 3
 export function resolverText(files: Files, relay?: string): string {
   const usual = textOf(files, usualPath)
   if (!isLocalOnly(usual)) return usual
-  const upstreams = nameServersIn(textOf(files, resolvedPath)).filter((server) => !isLoopback(server))
+  const upstreams = nameServersIn(textOf(files, resolvedPath)).filter((server) => !isLoopbackAddress(server))
   const servers = [...(relay === undefined ? [] : [relay]), ...upstreams].slice(0, serversMax)
   if (servers.length === 0) return usual
   const settings = usual.split('\n').filter((line) => !/^\s*nameserver\s/.test(line))
@@ -33,7 +33,7 @@ export function stubResolvers(files: Files): readonly string[] {
 
 function isLocalOnly(text: string): boolean {
   const servers = nameServersIn(text)
-  return servers.length > 0 && servers.every(isLoopback)
+  return servers.length > 0 && servers.every(isLoopbackAddress)
 }
 
 /** Addresses in the order in which they are queried. */
@@ -46,7 +46,7 @@ export function nameServersIn(text: string): readonly string[] {
 }
 
 /** Whether the address is a loopback address, which other network namespaces cannot reach. */
-export function isLoopback(address: string): boolean {
+export function isLoopbackAddress(address: string): boolean {
   return address.startsWith('127.') || address === '::1'
 }
 

@@ -39,7 +39,7 @@ export interface Mark {
   readonly atMs: number
 }
 
-export interface Span {
+export interface TimelineSpan {
   readonly name: string
   /** What the work was for, such as the key of an object. */
   readonly subject: string
@@ -49,7 +49,7 @@ export interface Span {
 
 export interface TimelineEvents {
   readonly marks: Mark[]
-  readonly spans: Span[]
+  readonly spans: TimelineSpan[]
 }
 
 /**

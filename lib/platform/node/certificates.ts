@@ -208,7 +208,7 @@ export async function createSelfSigned(options: {
 }
 
 /** The certificate's expiry, in epoch milliseconds. */
-export function expiryMs(certificate: string): number {
+export function certificateNotAfterMs(certificate: string): number {
   return new X509Certificate(certificate).notAfter.getTime()
 }
 

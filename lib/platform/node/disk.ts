@@ -7,7 +7,7 @@ import { dirname } from 'node:path'
 import { asError } from '../assert.ts'
 import type { Disk, DiskFile } from '../disk.ts'
 import { FilesError } from '../files.ts'
-import { failureOf, fileTree, guarded, readAt, replace, syncDirectory } from './file-calls.ts'
+import { filesErrorOf, fileTree, guarded, readAt, replace, syncDirectory } from './file-calls.ts'
 import { makeDirectories } from './make-directories.ts'
 import { processStartTicks } from './process-table.ts'
 
@@ -22,7 +22,7 @@ type Done = (error: FilesError | undefined) => void
 
 /** Wraps a `node:fs` callback's error in a `FilesError`. */
 function reporting(attempted: string, path: string, done: Done): (error: Error | null) => void {
-  return (error) => done(error ? failureOf(attempted, path, error) : undefined)
+  return (error) => done(error ? filesErrorOf(attempted, path, error) : undefined)
 }
 
 function syncDirectorySoon(directory: string, done: Done): void {

@@ -13,7 +13,7 @@ export const fileTree: FileTree = {
   removeTree: (...parts) => guarded('remove', treePath(...parts), () => removeTree(...parts)),
 }
 
-export function failureOf(attempted: string, path: string, cause: unknown): FilesError {
+export function filesErrorOf(attempted: string, path: string, cause: unknown): FilesError {
   return new FilesError({ code: codeOf(cause) ?? 'EIO', path, attempted, cause })
 }
 
@@ -21,7 +21,7 @@ export function guarded<T>(attempted: string, path: string, work: () => T): T {
   try {
     return work()
   } catch (error) {
-    throw failureOf(attempted, path, error)
+    throw filesErrorOf(attempted, path, error)
   }
 }
 

@@ -1,7 +1,7 @@
 /** Implements `Files` with `node:fs`. */
 import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
-import { decodeText } from '../encoding/text-encoding.ts'
+import { decodeTextFile } from '../encoding/text-encoding.ts'
 import { closing, fileTree, guarded, readAt, replace } from './file-calls.ts'
 import { makeDirectories } from './make-directories.ts'
 import type { Files, FileStat, OpenFile } from '../files.ts'
@@ -59,7 +59,7 @@ export function setUmask(mask: number): void {
 export function createNodeFiles(): Files {
   return {
     ...fileTree,
-    readText: (path) => guarded('read', path, () => decodeText(fs.readFileSync(path))),
+    readText: (path) => guarded('read', path, () => decodeTextFile(fs.readFileSync(path))),
     readBytes: (path, range) =>
       guarded('read', path, () =>
         range

@@ -2,7 +2,7 @@
 import { chownSync, statfsSync, statSync } from 'node:fs'
 import { codeOf } from '../assert.ts'
 
-export interface Space {
+export interface FreeSpace {
   /** Available to unprivileged users. */
   readonly freeBytes: number
   /** Undefined where there is no fixed number, as on Btrfs. */
@@ -13,7 +13,7 @@ export interface Space {
 }
 
 /** Undefined if the path cannot be examined. */
-export function spaceAt(path: string): Space | undefined {
+export function spaceAt(path: string): FreeSpace | undefined {
   try {
     const { bavail, bsize, files, ffree } = statfsSync(path)
     const freeInodes = files > 0 ? ffree : undefined

@@ -4,7 +4,7 @@
  *
  * Source: Prometheus, "Exposition formats".
  */
-import type { Instrument, Labels, Metrics } from '../metrics.ts'
+import type { Instrument, MetricLabels, Metrics } from '../metrics.ts'
 import { Timeline } from '../instrumentation/timeline.ts'
 
 type Kind = 'counter' | 'gauge' | 'histogram'
@@ -28,7 +28,7 @@ interface LabelTrie {
 
 /** The value of a counter or gauge. For a histogram, its sum and its non-cumulative bucket counts. */
 interface Series {
-  readonly labels: Labels
+  readonly labels: MetricLabels
   value: number
   count: number
   readonly inBucket: number[]
@@ -116,7 +116,7 @@ function childOf(trie: LabelTrie, key: string | undefined): LabelTrie {
   return child
 }
 
-function seriesOf(family: Family, labels: Labels | undefined): Series {
+function seriesOf(family: Family, labels: MetricLabels | undefined): Series {
   let { trie } = family
   for (const name in labels) {
     trie.name ??= name
@@ -129,7 +129,7 @@ function seriesOf(family: Family, labels: Labels | undefined): Series {
   return trie.series
 }
 
-function seriesByLabels(family: Family, labels: Labels): Series {
+function seriesByLabels(family: Family, labels: MetricLabels): Series {
   const key = renderLabels(labels)
   const known = family.series.get(key)
   if (known !== undefined) return known
@@ -138,7 +138,7 @@ function seriesByLabels(family: Family, labels: Labels): Series {
   return made
 }
 
-function observe(family: Family, value: number, labels: Labels | undefined): void {
+function observe(family: Family, value: number, labels: MetricLabels | undefined): void {
   const series = seriesOf(family, labels)
   series.value += value
   series.count += 1
@@ -176,7 +176,7 @@ function renderHistogram(family: Family, labels: string, series: Series): readon
 }
 
 /** Renders `a="x",b="y"` sorted by name, so that label order does not create separate series. */
-function renderLabels(labels: Labels): string {
+function renderLabels(labels: MetricLabels): string {
   return Object.entries(labels)
     .sort(([one], [other]) => (one < other ? -1 : 1))
     .map(([name, value]) => `${name}="${escapeValue(value)}"`)

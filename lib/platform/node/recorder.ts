@@ -1,10 +1,10 @@
 /**
- * Implements `Recorder` with a file of JSON lines, which outlives the process. A full or hung disk costs only
- * the record. Without events there is no timer and no I/O.
+ * Implements `ElectionRecorder` with a file of JSON lines, which outlives the process. A full or hung disk
+ * costs only the record. Without events there is no timer and no I/O.
  */
 import { appendFile, mkdir, readFile, rename, stat } from 'node:fs/promises'
 import { parse } from 'node:path'
-import type { Recorder } from '../recorder.ts'
+import type { ElectionRecorder } from '../recorder.ts'
 
 /** Beyond this size, the file is rotated to `NAME.jsonl.1`. It also limits the events that wait in memory. */
 export const recordBytesMax = 128 * 1024
@@ -12,7 +12,7 @@ export const recordBytesMax = 128 * 1024
 const delayMs = 25
 
 /** `path` is `DIRECTORY/NAME.jsonl`, with the name of the process. The directory's parent must exist. */
-export function createFileRecorder(path: string): Recorder {
+export function createFileRecorder(path: string): ElectionRecorder {
   const { dir: directory, name } = parse(path)
   let waiting = ''
   let isBusy = false

@@ -287,16 +287,16 @@ export class SimDisk {
       removeTree: (...parts) => this.#remove(treePath(...parts)),
       syncDirectory: (directory) => this.#syncDirectory(directory),
       renameSoon: (from, to, done) =>
-        this.#soonUnlessFailed(owner, done, () => {
+        this.#tryAfterSyncLatency(owner, done, () => {
           this.#rename(from, to)
           // The power may fail between the rename and the sync.
-          this.#soon(owner, () => {
+          this.#afterSyncLatency(owner, () => {
             this.#syncDirectory(parentOf(to))
             done(undefined)
           })
         }),
       removeSoon: (path, done) =>
-        this.#soonUnlessFailed(owner, done, () => {
+        this.#tryAfterSyncLatency(owner, done, () => {
           this.#inode(path, 'remove')
           this.#remove(path)
           done(undefined)
@@ -364,7 +364,7 @@ export class SimDisk {
     done: (error: FilesError | undefined) => void,
   ): void {
     const written = inode.pending.slice()
-    this.#soon(owner, () => {
+    this.#afterSyncLatency(owner, () => {
       // Writes made after the call stay pending; an earlier sync may have settled some already.
       const count = inode.pending.filter((write) => written.includes(write)).length
       if (this.faults.failsSyncs) {
@@ -379,7 +379,7 @@ export class SimDisk {
   }
 
   /** Runs after the latency of a sync. */
-  #soon(owner: EventOwner, run: () => void): void {
+  #afterSyncLatency(owner: EventOwner, run: () => void): void {
     this.#requestCount += 1
     const [leastUs, mostUs] = this.faults.syncUs
     const delayUs = leastUs + this.#random.int(Math.max(1, mostUs - leastUs))
@@ -390,9 +390,13 @@ export class SimDisk {
     else start()
   }
 
-  /** Like `#soon`, but passes a FilesError of `run` to `done`. */
-  #soonUnlessFailed(owner: EventOwner, done: (error: FilesError | undefined) => void, run: () => void): void {
-    this.#soon(owner, () => {
+  /** Like `#afterSyncLatency`, but passes a FilesError of `run` to `done`. */
+  #tryAfterSyncLatency(
+    owner: EventOwner,
+    done: (error: FilesError | undefined) => void,
+    run: () => void,
+  ): void {
+    this.#afterSyncLatency(owner, () => {
       try {
         run()
       } catch (error) {

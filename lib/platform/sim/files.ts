@@ -3,7 +3,7 @@
  * synced. Directories that `Disk` made exist only while they have content.
  */
 import { type Files, FilesError, type FileStat, type OpenFile } from '../files.ts'
-import { decodeText } from '../encoding/text-encoding.ts'
+import { decodeTextFile } from '../encoding/text-encoding.ts'
 import { treePath } from '../host/tree-path.ts'
 import type { Inode, SimDisk } from './disk.ts'
 import type { EventLoop, EventOwner } from './event-loop.ts'
@@ -24,7 +24,7 @@ export class SimFiles {
     const disk = this.#disk.view(owner)
 
     return {
-      readText: (path) => decodeText(this.#file(path).read()),
+      readText: (path) => decodeTextFile(this.#file(path).read()),
       readBytes: (path, range) => this.#file(path).read(range?.position, range?.length),
       openForReading: (path) => opened(this.#file(path)),
       write: (path, content, { mode = 0o644, append, isDurable } = {}) =>

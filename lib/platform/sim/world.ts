@@ -12,7 +12,7 @@ import { silentMetrics } from '../metrics.ts'
 import type { Platform } from '../platform.ts'
 import { ProcessError, type Processes } from '../processes.ts'
 import { type Random, seededRandom } from '../random.ts'
-import type { Recorder } from '../recorder.ts'
+import type { ElectionRecorder } from '../recorder.ts'
 import { SimClock } from './clock.ts'
 import { SimCpu } from './cpu.ts'
 import { createSimCrypto } from './crypto.ts'
@@ -42,7 +42,7 @@ export interface SimProcess extends EventOwner {
 }
 
 /** A violated invariant. */
-export interface Violation {
+export interface SimViolation {
   readonly atMs: number
   readonly message: string
 }
@@ -59,10 +59,10 @@ export class SimWorld {
   readonly random: Random
   readonly loop: EventLoop
   readonly network: SimNetwork
-  readonly violations: Violation[] = []
+  readonly violations: SimViolation[] = []
   readonly logLines: string[] = []
   /** Receives what processes record, and their starts and stops. Set it before the first one starts. */
-  recorder: Omit<Recorder, 'nowMs'> | undefined
+  recorder: Omit<ElectionRecorder, 'nowMs'> | undefined
   readonly #machines = new Map<string, SimMachine>()
   readonly #processes = new Set<SimProcess>()
   readonly #crashHandlers = new WeakMap<EventOwner, (error: unknown) => void>()
@@ -249,7 +249,7 @@ export class SimWorld {
     this.logLines.push(`${(this.nowMs / 1000).toFixed(6)} ${name} ${level} ${message}${facts}`)
   }
 
-  #recorderOf(process: string): Recorder | undefined {
+  #recorderOf(process: string): ElectionRecorder | undefined {
     const { recorder } = this
     return (
       recorder && {

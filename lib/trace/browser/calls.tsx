@@ -4,7 +4,7 @@
  */
 import type { VNode } from 'preact'
 import { callStep } from '../steps.ts'
-import { type Call, isOnOtherKey, nameOfCall } from '../trace.ts'
+import { type TracedCall, isOnOtherKey, nameOfCall } from '../trace.ts'
 import { clipped } from '../wording.ts'
 import { Bar, characterWidth, extentOf, type LayerProps } from './scale.tsx'
 
@@ -19,20 +19,20 @@ const decades = [
 ] as const
 export const latencyHeight = 76
 
-export function Calls({ player, scale }: LayerProps): VNode {
+export function CallsLayer({ player, scale }: LayerProps): VNode {
   const { trace, layout, step, known } = player
   const foundMs = trace.findings[step?.finding ?? 0]?.atMs
   const named = new Set([
     ...trace.findings.filter(({ atMs }) => atMs === foundMs).flatMap(({ calls }) => calls),
     trace.linearization?.stuck,
   ])
-  const visible: { readonly call: Call; readonly id: number; readonly y: number }[] = []
+  const visible: { readonly call: TracedCall; readonly id: number; readonly y: number }[] = []
   trace.calls.forEach((call, id) => {
     const y = layout.callLanes[id]?.y
     if (y !== undefined && scale.shows(call.callMs, call.returnMs ?? known.endMs))
       visible.push({ call, id, y })
   })
-  const spanOf = ({ callMs, returnMs = known.endMs }: Call) => ({ startMs: callMs, endMs: returnMs })
+  const spanOf = ({ callMs, returnMs = known.endMs }: TracedCall) => ({ startMs: callMs, endMs: returnMs })
   const labelOf = (id: number, lengthMax: number) =>
     `${nameOfCall(trace.calls, id)} ${clipped(trace.calls[id]?.text ?? '', lengthMax)}`
   const isDense = visible.length > barsMax
@@ -102,7 +102,7 @@ function Points({ player: { points, layout, trace }, scale }: LayerProps): VNode
   )
 }
 
-export function Latencies({ player, scale }: LayerProps): VNode {
+export function LatenciesLayer({ player, scale }: LayerProps): VNode {
   const visible = [...player.trace.calls.entries()].filter(
     ([, { callMs, returnMs }]) => returnMs !== undefined && scale.shows(callMs),
   )

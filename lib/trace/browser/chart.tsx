@@ -2,10 +2,10 @@
 import type { VNode } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { isDefined } from '../../platform/narrowing.ts'
-import { isWithin, type Span } from '../trace.ts'
+import { isWithinSpan, type TimeSpan } from '../trace.ts'
 import { type Lane, padded, ticksOf } from '../view.ts'
-import { duration, moment } from '../wording.ts'
-import { callKinds, Calls, Latencies, latencyHeight, LatencyLabels } from './calls.tsx'
+import { describeDuration, moment } from '../wording.ts'
+import { callKinds, CallsLayer, LatenciesLayer, latencyHeight, LatencyLabels } from './calls.tsx'
 import { Arrows, Dots, Periods } from './lanes.tsx'
 import type { PlayerState } from './player-state.ts'
 import { RowOfBars, rowsOf } from './rows.tsx'
@@ -72,9 +72,11 @@ export function Chart({ player }: { readonly player: PlayerState }): VNode {
               <Periods {...layer} />
               <Arrows {...layer} />
               <Dots {...layer} />
-              <Calls {...layer} />
+              <CallsLayer {...layer} />
             </g>
-            <g transform={`translate(0 ${plotTop})`}>{trace.calls.length > 0 && <Latencies {...layer} />}</g>
+            <g transform={`translate(0 ${plotTop})`}>
+              {trace.calls.length > 0 && <LatenciesLayer {...layer} />}
+            </g>
           </svg>
         </svg>
       )}
@@ -206,11 +208,11 @@ function Overview(props: {
 function Legend({ player, scale }: LayerProps): VNode {
   const { view, known, trace, arrows, points } = player
   const ends = [Math.max(view.startMs, known.startMs), Math.min(view.endMs, known.endMs)]
-  const isPartial = !ends.every((atMs) => isWithin(trace.complete, atMs))
+  const isPartial = !ends.every((atMs) => isWithinSpan(trace.complete, atMs))
   const hasUnknown = arrows.some(({ fate, sender }) => fate === 'unknown' && scale.shows(sender.atMs))
   return (
     <ul class="legend">
-      <li>{duration(view.endMs - view.startMs)} in view</li>
+      <li>{describeDuration(view.endMs - view.startMs)} in view</li>
       {arrows.length > 0 && [
         <li>
           <i class="key warn">→</i> election
@@ -268,7 +270,7 @@ function Legend({ player, scale }: LayerProps): VNode {
 
 /** Dragging pans. A pinch, Ctrl with the wheel, and a double click zoom; the wheel alone scrolls the page. */
 function useGestures({ player, scale }: LayerProps, gutter: number) {
-  const drag = useRef<{ readonly x: number; readonly view: Span }>(null)
+  const drag = useRef<{ readonly x: number; readonly view: TimeSpan }>(null)
   const { view } = player
   const msPerPixel = (view.endMs - view.startMs) / scale.width
   const timeOf = (event: MouseEvent & { readonly currentTarget: Element }) =>

@@ -1,14 +1,14 @@
 /** Beside the verdict: the first error of each pod after the fault, and its lines of a new kind. */
 import type { VNode } from 'preact'
 import { useMemo } from 'preact/hooks'
-import { type Entry, logEvidenceOf } from '../log-evidence.ts'
+import { type EvidenceLine, logEvidenceOf } from '../log-evidence.ts'
 import { clipped, counted, moment } from '../wording.ts'
 import type { PlayerState } from './player-state.ts'
 
 export function LogEvidence({ player }: { readonly player: PlayerState }): VNode | null {
   const pods = useMemo(() => logEvidenceOf(player.trace), [player.trace])
   if (pods.length === 0) return null
-  const line = ({ event, text, fields, causes, severity }: Entry, remark = '') => (
+  const line = ({ event, text, fields, causes, severity }: EvidenceLine, remark = '') => (
     <button
       class={`anchor ${severity ?? ''}`}
       title={event.text}

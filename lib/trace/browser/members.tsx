@@ -1,13 +1,13 @@
 /** What each member believed at one step: its role, term, vote, log and commit index. */
 import type { VNode } from 'preact'
 import { type Belief, beliefsAt, logColumns } from '../beliefs.ts'
-import { termAt } from '../events.ts'
-import { configurationOf } from '../raft-sentences.ts'
-import type { Step } from '../steps.ts'
-import { isWithin, type Trace } from '../trace.ts'
-import { duration, moment } from '../wording.ts'
+import { tracedTermAt } from '../events.ts'
+import { describeVoters } from '../raft-sentences.ts'
+import type { TraceStep } from '../steps.ts'
+import { isWithinSpan, type Trace } from '../trace.ts'
+import { describeDuration, moment } from '../wording.ts'
 
-export function Members({ trace, step }: { readonly trace: Trace; readonly step: Step }): VNode | null {
+export function Members({ trace, step }: { readonly trace: Trace; readonly step: TraceStep }): VNode | null {
   const beliefs = beliefsAt(trace, step)
   if (beliefs.length === 0) return null
   const named = trace.findings[step.finding ?? 0]?.entries ?? []
@@ -43,15 +43,15 @@ export function Members({ trace, step }: { readonly trace: Trace; readonly step:
             <Facts belief={belief} />
             {state &&
               row((index) =>
-                index > state.lastIndex && isOld && !isWithin(trace.complete, belief.recordedMs) ? (
+                index > state.lastIndex && isOld && !isWithinSpan(trace.complete, belief.recordedMs) ? (
                   <i class="entry" title="not recorded">
                     ?
                   </i>
                 ) : (
-                  <Entry index={index} term={termAt(state, index)} log={state} />
+                  <LogEntryCell index={index} term={tracedTermAt(state, index)} log={state} />
                 ),
               )}
-            {state && !areAllVoters && <p class="hint">voters: {configurationOf(state)}</p>}
+            {state && !areAllVoters && <p class="hint">voters: {describeVoters(state)}</p>}
             <Source belief={belief} step={step} />
           </div>
         )
@@ -61,7 +61,7 @@ export function Members({ trace, step }: { readonly trace: Trace; readonly step:
   )
 }
 
-function Source({ belief, step }: { readonly belief: Belief; readonly step: Step }): VNode | null {
+function Source({ belief, step }: { readonly belief: Belief; readonly step: TraceStep }): VNode | null {
   const { isOld, isLogFromFollowers, absence, role, recordedMs } = belief
   if (!isOld) return null
   const former = absence ? ` as ${role}` : ''
@@ -69,7 +69,7 @@ function Source({ belief, step }: { readonly belief: Belief; readonly step: Step
     <p class="hint">
       {isLogFromFollowers
         ? `Its log${former} had at least these entries, which its followers have received`
-        : `Old state${former}, recorded ${duration(step.atMs - recordedMs)} before this step`}
+        : `Old state${former}, recorded ${describeDuration(step.atMs - recordedMs)} before this step`}
     </p>
   )
 }
@@ -97,7 +97,7 @@ export function termClass(term: number | undefined): string {
   return term === undefined ? '' : `term-${term % 4}`
 }
 
-export function Entry(props: {
+export function LogEntryCell(props: {
   readonly index: number
   readonly term: number | undefined
   readonly log: { readonly commitIndex: number; readonly lastIndex: number }

@@ -2,19 +2,19 @@
 import type { VNode } from 'preact'
 import { isDefined } from '../../platform/narrowing.ts'
 import type { WriteRequest } from '../events.ts'
-import { type Change, fieldsAfter, isUndelivered, partsOf, suspectOf } from '../objects.ts'
-import type { Step } from '../steps.ts'
+import { type TracedChange, fieldsAfter, isUndelivered, splitObjectName, suspectOf } from '../objects.ts'
+import type { TraceStep } from '../steps.ts'
 import { moment } from '../wording.ts'
 import type { PlayerState } from './player-state.ts'
 
 const undeliveredShownMax = 8
 
-export function Objects({
+export function ObjectChangesPanel({
   player,
   step,
 }: {
   readonly player: PlayerState
-  readonly step: Step
+  readonly step: TraceStep
 }): VNode | null {
   const { changes, trace, layout } = player
   const suspect = suspectOf(changes, trace.findings[step.finding ?? 0])
@@ -38,7 +38,7 @@ export function Objects({
           <p>
             <b>{write.author}</b> {write.verb} <b>{write.process}</b>
           </p>
-          <Difference
+          <DiffView
             lines={write.fields.flatMap(([path, ...values]) =>
               values
                 .map((value, at) => (value === null ? undefined : `${'-+'[at]} ${path}: ${value}`))
@@ -59,7 +59,7 @@ export function Objects({
               {object}:{' '}
               {fields ? `revision ${own.at(-1)?.revision}` : own.length > 0 ? 'deleted' : 'no change yet'}
             </summary>
-            <Difference lines={[...(fields ?? [])].map((field) => field.join(': ')).sort(byImportance)} />
+            <DiffView lines={[...(fields ?? [])].map((field) => field.join(': ')).sort(byImportance)} />
           </details>
         )
       })}
@@ -75,7 +75,7 @@ function byImportance(one: string, other: string): number {
 }
 
 /** Colours the lines that begin with `-` or `+`. */
-export function Difference({ lines }: { readonly lines: readonly string[] }): VNode | null {
+export function DiffView({ lines }: { readonly lines: readonly string[] }): VNode | null {
   if (lines.length === 0) return null
   return (
     <pre class="difference">
@@ -123,8 +123,14 @@ function describeTerm(term: WriteRequest['term']): string {
   return `${carried}, which ${carried === whenSent ? 'was current' : 'had ended'} when the request was sent. When it was applied, the Lease's term was ${whenApplied}.`
 }
 
-function Watches({ write, past }: { readonly write: Change; readonly past: readonly Change[] }): VNode {
-  const kinds = [...new Set(past.map(({ process }) => partsOf(process).kind))].sort()
+function Watches({
+  write,
+  past,
+}: {
+  readonly write: TracedChange
+  readonly past: readonly TracedChange[]
+}): VNode {
+  const kinds = [...new Set(past.map(({ process }) => splitObjectName(process).kind))].sort()
   return (
     <>
       <b>What its watches had delivered when it was sent</b>
@@ -132,7 +138,7 @@ function Watches({ write, past }: { readonly write: Change; readonly past: reado
         {kinds.map((kind) => {
           const revision = write.request?.delivered[kind]
           const missed = past.filter(
-            (change) => partsOf(change.process).kind === kind && isUndelivered(change, write),
+            (change) => splitObjectName(change.process).kind === kind && isUndelivered(change, write),
           )
           return [
             <dt>{kind.split(/(?=[A-Z][a-z])/).map((word) => [word, <wbr />])}</dt>,
@@ -144,7 +150,7 @@ function Watches({ write, past }: { readonly write: Change; readonly past: reado
                   : 'every change of these objects'}
               {missed.slice(0, undeliveredShownMax).map((change) => (
                 <p class="undelivered">
-                  {change.revision}: {change.author} {change.verb} {partsOf(change.process).name}
+                  {change.revision}: {change.author} {change.verb} {splitObjectName(change.process).name}
                 </p>
               ))}
               {missed.length > undeliveredShownMax && `and ${missed.length - undeliveredShownMax} more`}

@@ -3,51 +3,51 @@ import { useEffect, useMemo, useState } from 'preact/hooks'
 import { isDefined } from '../../platform/narrowing.ts'
 import { type Arrow, arrowsOf } from '../arrows.ts'
 import { type Period, periodsOf } from '../beliefs.ts'
-import { type Failover, failoversOf } from '../failovers.ts'
+import { type TracedFailover, failoversOf } from '../failovers.ts'
 import { type Loss, lossesOf } from '../losses.ts'
-import { type Change, changesIn } from '../objects.ts'
-import { type Point, pointsOf } from '../points.ts'
-import { type Step, stepsOf } from '../steps.ts'
-import { type FaultSpan, faultsOf, isWithin, type Span, type Trace } from '../trace.ts'
-import { following, type Layout, layoutOf, padded, spanOf, zoomed } from '../view.ts'
+import { type TracedChange, changesIn } from '../objects.ts'
+import { type LinearizationPoint, pointsOf } from '../points.ts'
+import { type TraceStep, traceStepsOf } from '../steps.ts'
+import { type FaultSpan, faultsOf, isWithinSpan, type TimeSpan, type Trace } from '../trace.ts'
+import { following, type LaneLayout, laneLayoutOf, padded, spanOf, zoomed } from '../view.ts'
 import type { KeyBindings } from './keys.ts'
 
 export interface Scene {
   readonly trace: Trace
-  readonly allSteps: readonly Step[]
+  readonly allSteps: readonly TraceStep[]
   readonly arrows: readonly Arrow[]
   readonly periods: ReadonlyMap<string, readonly Period[]>
   readonly faults: readonly FaultSpan[]
-  readonly failovers: readonly Failover[]
-  readonly points: readonly Point[]
+  readonly failovers: readonly TracedFailover[]
+  readonly points: readonly LinearizationPoint[]
   readonly losses: readonly Loss[]
   readonly lost: ReadonlySet<number>
   /** The writes that each diverged replica lacks, and the ids of all of them. */
   readonly lacks: readonly { readonly replica: string; readonly losses: readonly Loss[] }[]
   readonly diverged: ReadonlySet<number>
-  readonly changes: readonly Change[]
-  readonly layout: Layout
+  readonly changes: readonly TracedChange[]
+  readonly layout: LaneLayout
   /** The period about which the trace knows anything. */
-  readonly known: Span
+  readonly known: TimeSpan
 }
 
 export interface PlayerState extends Scene {
   /** `allSteps` without the routine ones, unless `isDetailed`. */
-  readonly steps: readonly Step[]
+  readonly steps: readonly TraceStep[]
   /** Undefined while the player follows the present, or shows the whole of a run without a violation. */
-  readonly step: Step | undefined
+  readonly step: TraceStep | undefined
   /** The position of `step` in `steps`, or half a place after the last step before it. */
   readonly index: number
-  readonly view: Span
+  readonly view: TimeSpan
   /** Whether the user has neither selected a step nor moved the view. */
   readonly isFollowing: boolean
   readonly isDetailed: boolean
   readonly isPlaying: boolean
   /** Without a `view`, the current view moves to follow the step. */
-  select(step: Step | undefined, view?: Span): void
+  select(step: TraceStep | undefined, view?: TimeSpan): void
   move(direction: 1 | -1): void
-  open(failover: Failover): void
-  show(view: Span): void
+  open(failover: TracedFailover): void
+  show(view: TimeSpan): void
   zoom(factor: number, atMs?: number): void
   setDetailed(isDetailed: boolean): void
   setPlaying(isPlaying: boolean): void
@@ -65,7 +65,7 @@ export function usePlayer(trace: Trace, nowMs?: number): PlayerState {
     () => scene.allSteps.filter(({ isRoutine }) => isDetailed || !isRoutine),
     [scene.allSteps, isDetailed],
   )
-  const [position, setPosition] = useState((): { readonly step?: Step; readonly view?: Span } => {
+  const [position, setPosition] = useState((): { readonly step?: TraceStep; readonly view?: TimeSpan } => {
     const step = steps.find(({ finding }) => finding === 0)
     if (step) return { step, view: findingView(scene, step) }
     return hasPods(scene) ? { step: steps[0] } : {}
@@ -83,7 +83,7 @@ export function usePlayer(trace: Trace, nowMs?: number): PlayerState {
   const select: PlayerState['select'] = (next, given) => {
     if (next === undefined || given) return setPosition({ step: next, view: given })
     // The lines of a log come in bursts, and zooming in on one would hide the faults around it.
-    if (hasPods(scene) && isWithin(view, next.atMs)) return setPosition({ step: next, view })
+    if (hasPods(scene) && isWithinSpan(view, next.atMs)) return setPosition({ step: next, view })
     const isFinding = next.finding !== undefined
     setPosition({
       step: next,
@@ -99,8 +99,8 @@ export function usePlayer(trace: Trace, nowMs?: number): PlayerState {
     const timer = isPlaying ? window.setTimeout(() => move(1), playMs) : undefined
     return () => window.clearTimeout(timer)
   }, [isPlaying, position])
-  const show = (next: Span) => setPosition({ step, view: next })
-  const centreMs = step && isWithin(view, step.atMs) ? step.atMs : (view.startMs + view.endMs) / 2
+  const show = (next: TimeSpan) => setPosition({ step, view: next })
+  const centreMs = step && isWithinSpan(view, step.atMs) ? step.atMs : (view.startMs + view.endMs) / 2
   return {
     ...scene,
     ...{ steps, step, index, view, isDetailed, isPlaying, select, move, show, setDetailed, setPlaying },
@@ -129,7 +129,7 @@ export function playerKeys(player: PlayerState): KeyBindings {
 function useScene(trace: Trace, nowMs: number | undefined): Scene {
   const ofEvents = useMemo(
     () => ({
-      allSteps: stepsOf(trace),
+      allSteps: traceStepsOf(trace),
       arrows: arrowsOf(trace),
       periods: periodsOf(trace.events),
       faults: faultsOf(trace),
@@ -153,21 +153,21 @@ function useScene(trace: Trace, nowMs: number | undefined): Scene {
       trace,
       failovers: failoversOf(trace),
       points: pointsOf(trace),
-      layout: layoutOf(trace),
+      layout: laneLayoutOf(trace),
       known: spanOf(times),
     }
   }, [trace, nowMs])
 }
 
 /** Steps are derived again when a running cluster records more. */
-function indexOf(steps: readonly Step[], step: Step): number {
+function indexOf(steps: readonly TraceStep[], step: TraceStep): number {
   if (steps.includes(step)) return steps.indexOf(step)
   const index = steps.findIndex(({ atMs, text }) => atMs === step.atMs && text === step.text)
   return index >= 0 ? index : steps.findLastIndex(({ atMs }) => atMs <= step.atMs) + 0.5
 }
 
 /** The times to keep in view with a step: the ends of its messages, or the start of its operation. */
-function timesOf({ arrows, trace }: Scene, { event, call = -1 }: Step): readonly number[] {
+function timesOf({ arrows, trace }: Scene, { event, call = -1 }: TraceStep): readonly number[] {
   const own = arrows.filter(({ sender, receiver }) => event && (sender === event || receiver === event))
   const ends = own.flatMap(({ sender, receiver }) =>
     receiver && receiver.atMs - sender.atMs < 100 ? [sender.atMs, receiver.atMs] : [],
@@ -180,7 +180,7 @@ function hasPods({ layout }: Scene): boolean {
 }
 
 /** A violation with its operations, or else with the steps that led to it. */
-function findingView(scene: Scene, { atMs, finding = 0 }: Step): Span {
+function findingView(scene: Scene, { atMs, finding = 0 }: TraceStep): TimeSpan {
   const { trace, allSteps, changes, known } = scene
   const { lost, lacking, objects = [], calls: own = [] } = trace.findings[finding] ?? {}
   const involved = changes.filter(({ process }) => objects.includes(process)).slice(-30)

@@ -2,12 +2,12 @@
 import type { VNode } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { describeFailover, takeoverMsOf } from '../failovers.ts'
-import type { Step } from '../steps.ts'
-import { isWithin } from '../trace.ts'
-import { duration, moment } from '../wording.ts'
+import type { TraceStep } from '../steps.ts'
+import { isWithinSpan } from '../trace.ts'
+import { describeDuration, moment } from '../wording.ts'
 import { Chart } from './chart.tsx'
 import { Members } from './members.tsx'
-import { Objects } from './objects.tsx'
+import { ObjectChangesPanel } from './objects.tsx'
 import { Order } from './order.tsx'
 import type { PlayerState } from './player-state.ts'
 import { Pods } from './pods.tsx'
@@ -19,7 +19,7 @@ interface Props {
 /** The steps listed on each side of the current one. The list follows that step, so all can be reached. */
 const listedMax = 400
 
-export function Player({ player }: Props): VNode {
+export function TracePlayer({ player }: Props): VNode {
   const { step } = player
   // The lanes of several machines fill the window, so the list goes beside them.
   const isTall = player.trace.groups.length > 1
@@ -33,7 +33,7 @@ export function Player({ player }: Props): VNode {
       </div>
       {step && (
         <aside>
-          <Objects player={player} step={step} />
+          <ObjectChangesPanel player={player} step={step} />
           <Members trace={player.trace} step={step} />
           <Order player={player} />
           <Pods trace={player.trace} step={step} />
@@ -59,14 +59,14 @@ function Failovers({ player }: Props): VNode | null {
         return (
           <button
             title={describeFailover(failover)}
-            aria-pressed={step !== undefined && isWithin({ startMs: firstStepMs, endMs }, step.atMs)}
+            aria-pressed={step !== undefined && isWithinSpan({ startMs: firstStepMs, endMs }, step.atMs)}
             onClick={() => player.open(failover)}
           >
             {subject.replace(/^kube-/, '')}{' '}
             <b class="name">
               {from} → {to}
             </b>{' '}
-            in {duration(takeoverMsOf(failover))} <time>at {moment(startMs, 1)}</time>
+            in {describeDuration(takeoverMsOf(failover))} <time>at {moment(startMs, 1)}</time>
             <span class="split">
               {phases.map((phase, index) => (
                 <i class={`phase-${index}`} style={{ flexGrow: 1000 * (phase.endMs - phase.startMs) }} />
@@ -135,7 +135,7 @@ function Controls({ player }: Props): VNode {
 }
 
 /** The lines after the first are details. */
-export function Text({ step }: { readonly step: Step }): VNode {
+export function Text({ step }: { readonly step: TraceStep }): VNode {
   const [sentence, ...details] = step.text.split('\n')
   return (
     <span>

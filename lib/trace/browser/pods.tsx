@@ -3,13 +3,13 @@ import type { VNode } from 'preact'
 import { isDefined } from '../../platform/narrowing.ts'
 import { readLine } from '../log-lines.ts'
 import { describePod, outagesOf } from '../pod-sentences.ts'
-import type { Step } from '../steps.ts'
+import type { TraceStep } from '../steps.ts'
 import { faultsOf, type Trace } from '../trace.ts'
-import { byName, moment } from '../wording.ts'
+import { byNaturalOrder, moment } from '../wording.ts'
 
 const linesShown = 3
 
-export function Pods({ trace, step }: { readonly trace: Trace; readonly step: Step }): VNode | null {
+export function Pods({ trace, step }: { readonly trace: Trace; readonly step: TraceStep }): VNode | null {
   const past = trace.events.filter(({ atMs }) => atMs <= step.atMs)
   const pods = new Map(past.filter((event) => event.type === 'pod').map((event) => [event.process, event]))
   if (pods.size === 0) return null
@@ -28,7 +28,7 @@ export function Pods({ trace, step }: { readonly trace: Trace; readonly step: St
         Pods and their last lines <time>at {moment(step.atMs)}</time>
       </h3>
       {[...pods]
-        .sort(([a], [b]) => byName(a, b))
+        .sort(([a], [b]) => byNaturalOrder(a, b))
         .map(([name, pod]) => (
           <div key={name} class={`belief ${name === step.lane ? 'acting' : ''}`}>
             <p>

@@ -2,19 +2,19 @@
 import { render, type VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { describeLoss } from '../losses.ts'
-import type { Step } from '../steps.ts'
-import { decodeReport, nameOfCall, type Report } from '../trace.ts'
+import type { TraceStep } from '../steps.ts'
+import { decodeReport, nameOfCall, type TraceReport } from '../trace.ts'
 import { moment } from '../wording.ts'
 import { useKeys } from './keys.ts'
 import { LogEvidence } from './log-evidence.tsx'
-import { Difference } from './objects.tsx'
+import { DiffView } from './objects.tsx'
 import { playerKeys, type PlayerState, usePlayer } from './player-state.ts'
-import { Player, Text } from './player.tsx'
+import { TracePlayer, Text } from './player.tsx'
 import { StepCharts } from './step-charts.tsx'
 
 const tones = { held: 'good', violated: 'bad', unknown: 'warn' } as const
 
-function Page({ report }: { readonly report: Report }): VNode {
+function Page({ report }: { readonly report: TraceReport }): VNode {
   const runs = [report, ...(report.others ?? [])]
   const [shown, setShown] = useState(report)
   return (
@@ -39,7 +39,7 @@ function Page({ report }: { readonly report: Report }): VNode {
   )
 }
 
-function Run({ report }: { readonly report: Report }): VNode {
+function Run({ report }: { readonly report: TraceReport }): VNode {
   const player = usePlayer(report.trace)
   useKeys(playerKeys(player))
   return (
@@ -57,7 +57,7 @@ function Run({ report }: { readonly report: Report }): VNode {
       )}
       <Coverage report={report} />
       <section class="panel">
-        <Player player={player} />
+        <TracePlayer player={player} />
       </section>
       <footer class="panel">
         {report.notation && !report.trace.findings[0]?.calls.length && <p id="notation">{report.notation}</p>}
@@ -76,7 +76,7 @@ function Run({ report }: { readonly report: Report }): VNode {
   )
 }
 
-function Coverage({ report: { table = [], notes = [] } }: { readonly report: Report }): VNode | null {
+function Coverage({ report: { table = [], notes = [] } }: { readonly report: TraceReport }): VNode | null {
   const [headings, ...rows] = table
   if (rows.length + notes.length === 0) return null
   return (
@@ -118,7 +118,7 @@ function NoFaultNeeded(): VNode {
   )
 }
 
-function Crashes({ report: { crashes = [] } }: { readonly report: Report }): VNode | null {
+function Crashes({ report: { crashes = [] } }: { readonly report: TraceReport }): VNode | null {
   if (crashes.length === 0) return null
   return (
     <div id="crashes">
@@ -156,7 +156,7 @@ function Losses({ player: { losses, trace } }: { readonly player: PlayerState })
 
 interface FindingsProps {
   readonly player: PlayerState
-  readonly report: Report
+  readonly report: TraceReport
 }
 
 /** Later violations are usually consequences of the first. */
@@ -180,7 +180,7 @@ function Findings({ player, report }: FindingsProps): VNode | null {
           </h2>
           {more.length > 0 && <p class="more">{more.join('\n')}</p>}
           {lost && <Losses player={player} />}
-          <Difference lines={details} />
+          <DiffView lines={details} />
           {ids.map((id) => (
             <code>
               {nameOfCall(calls, id)} {calls[id]?.client} {calls[id]?.text}
@@ -230,7 +230,7 @@ function suspectStep(
   { allSteps }: PlayerState,
   atMs: number,
   revision: number | undefined,
-): Step | undefined {
+): TraceStep | undefined {
   return allSteps.findLast((step) =>
     step.event?.type === 'object'
       ? step.event.revision === revision

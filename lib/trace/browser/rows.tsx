@@ -1,11 +1,11 @@
 /** The rows of bars above the lanes: faults, failovers, and the writes that diverged replicas lack. */
 import type { VNode } from 'preact'
-import type { FaultSpan, Span } from '../trace.ts'
-import { counted, duration, listed } from '../wording.ts'
-import { Bar, characterWidth, extentOf, labelPadding, type LayerProps, type Scale } from './scale.tsx'
+import type { FaultSpan, TimeSpan } from '../trace.ts'
+import { counted, describeDuration, listed } from '../wording.ts'
+import { Bar, characterWidth, extentOf, labelPadding, type LayerProps, type TimeScale } from './scale.tsx'
 
 interface RowBar {
-  readonly span: Span
+  readonly span: TimeSpan
   readonly class: string
   /** The longest first. */
   readonly labels: readonly string[]
@@ -13,7 +13,7 @@ interface RowBar {
   readonly besideX?: number | undefined
 }
 
-export interface Row {
+export interface BarRow {
   readonly name: string
   readonly bars: readonly RowBar[]
 }
@@ -22,7 +22,10 @@ export interface Row {
 const labelledRowsMax = 4
 const gap = 4
 
-export function rowsOf({ player: { faults, failovers, lacks, known }, scale }: LayerProps): readonly Row[] {
+export function rowsOf({
+  player: { faults, failovers, lacks, known },
+  scale,
+}: LayerProps): readonly BarRow[] {
   const visible = faults
     .map((fault) => ({ ...fault, endMs: fault.endMs ?? known.endMs }))
     .filter(({ startMs, endMs }) => scale.shows(startMs, endMs))
@@ -57,7 +60,11 @@ export function rowsOf({ player: { faults, failovers, lacks, known }, scale }: L
   ]
 }
 
-export function RowOfBars(props: { readonly row: Row; readonly scale: Scale; readonly y: number }): VNode {
+export function RowOfBars(props: {
+  readonly row: BarRow
+  readonly scale: TimeScale
+  readonly y: number
+}): VNode {
   const { row, scale, y } = props
   return (
     <>
@@ -69,7 +76,7 @@ export function RowOfBars(props: { readonly row: Row; readonly scale: Scale; rea
 }
 
 /** Each bar goes into the first row that has room for it and its label. */
-function packed(name: string, bars: readonly RowBar[], scale: Scale): readonly Row[] {
+function packed(name: string, bars: readonly RowBar[], scale: TimeScale): readonly BarRow[] {
   const rows: { readonly name: string; readonly bars: RowBar[]; right: number }[] = []
   const placed = bars.map((bar) => withLabel(bar, scale)).sort((a, b) => a.left - b.left)
   for (const { bar, left, right } of placed) {
@@ -81,10 +88,10 @@ function packed(name: string, bars: readonly RowBar[], scale: Scale): readonly R
 }
 
 /** The name of a row says what its bars are. Faults that overlap in it share a bar. */
-function byKind(faults: readonly (FaultSpan & Span)[], scale: Scale): readonly Row[] {
+function byKind(faults: readonly (FaultSpan & TimeSpan)[], scale: TimeScale): readonly BarRow[] {
   const kindOf = ({ kind, label }: FaultSpan): string => kind ?? label
   return [...new Set(faults.map(kindOf))].map((name) => {
-    const groups: (FaultSpan & Span)[][] = []
+    const groups: (FaultSpan & TimeSpan)[][] = []
     for (const fault of faults.filter((one) => kindOf(one) === name)) {
       const last = groups.at(-1)
       if (last?.some(({ endMs }) => fault.startMs < endMs)) last.push(fault)
@@ -101,7 +108,7 @@ function byKind(faults: readonly (FaultSpan & Span)[], scale: Scale): readonly R
   })
 }
 
-function barOf(faults: readonly (FaultSpan & Span)[], shortest: string): RowBar {
+function barOf(faults: readonly (FaultSpan & TimeSpan)[], shortest: string): RowBar {
   const startMs = Math.min(...faults.map((fault) => fault.startMs))
   const endMs = Math.max(...faults.map((fault) => fault.endMs))
   return {
@@ -112,7 +119,7 @@ function barOf(faults: readonly (FaultSpan & Span)[], shortest: string): RowBar 
 }
 
 /** A label that does not fit into its bar stands to the right of it, or at the chart's edge to the left. */
-function withLabel(bar: RowBar, scale: Scale) {
+function withLabel(bar: RowBar, scale: TimeScale) {
   const { x, width } = extentOf(scale, bar.span)
   const length = (bar.labels.at(-1)?.length ?? 0) * characterWidth
   if (length + labelPadding < width) return { bar, left: x, right: x + width }
@@ -124,9 +131,9 @@ function withLabel(bar: RowBar, scale: Scale) {
   }
 }
 
-function phaseBar(subject: string): (phase: Span & { readonly name: string }, index: number) => RowBar {
+function phaseBar(subject: string): (phase: TimeSpan & { readonly name: string }, index: number) => RowBar {
   return (span, index) => {
-    const text = `${span.name} ${duration(span.endMs - span.startMs)}`
+    const text = `${span.name} ${describeDuration(span.endMs - span.startMs)}`
     return { span, class: `phase-${index}`, labels: [`${subject}: ${text}`, text, span.name] }
   }
 }

@@ -1,9 +1,9 @@
 /** What the layers of the chart share: the scale from time to pixels, and a labelled bar. */
 import type { VNode } from 'preact'
-import type { Span } from '../trace.ts'
+import type { TimeSpan } from '../trace.ts'
 import type { PlayerState } from './player-state.ts'
 
-export interface Scale {
+export interface TimeScale {
   readonly width: number
   x(atMs: number): number
   /** Whether any part of a span is in view. */
@@ -12,7 +12,7 @@ export interface Scale {
 
 export interface LayerProps {
   readonly player: PlayerState
-  readonly scale: Scale
+  readonly scale: TimeScale
 }
 
 /** The width of a character in the chart's monospaced font. */
@@ -21,7 +21,7 @@ export const characterWidth = 6.4
 /** The space that a label needs in a bar, in addition to its own length. */
 export const labelPadding = 16
 
-export function scaleOf(view: Span, width: number): Scale {
+export function scaleOf(view: TimeSpan, width: number): TimeScale {
   return {
     width,
     x: (atMs) => ((atMs - view.startMs) / (view.endMs - view.startMs)) * width,
@@ -31,8 +31,8 @@ export function scaleOf(view: Span, width: number): Scale {
 
 /** The visible part of a span, in pixels. */
 export function extentOf(
-  scale: Scale,
-  { startMs, endMs }: Span,
+  scale: TimeScale,
+  { startMs, endMs }: TimeSpan,
 ): { readonly x: number; readonly width: number } {
   const x = Math.max(0, scale.x(startMs))
   return { x, width: Math.max(1.5, Math.min(scale.width, scale.x(endMs)) - x) }
@@ -40,8 +40,8 @@ export function extentOf(
 
 /** Shows the first of `labels` that fits, and the very first on hover. */
 export function Bar(props: {
-  readonly scale: Scale
-  readonly span: Span
+  readonly scale: TimeScale
+  readonly span: TimeSpan
   readonly y: number
   readonly height: number
   readonly class: string

@@ -2,9 +2,9 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { ClientLane, OpenSpan, PodLife, StepChart } from '../step-chart.ts'
-import type { Span } from '../trace.ts'
-import { clipped, counted, duration } from '../wording.ts'
-import { Bar, characterWidth, type Scale, scaleOf } from './scale.tsx'
+import type { TimeSpan } from '../trace.ts'
+import { clipped, counted, describeDuration } from '../wording.ts'
+import { Bar, characterWidth, type TimeScale, scaleOf } from './scale.tsx'
 
 const tones = { held: 'good', violated: 'bad', unknown: 'warn' } as const
 const marks = { held: '✓', violated: '✗', unknown: '?' } as const
@@ -51,8 +51,8 @@ export function StepCharts({ steps }: { readonly steps: readonly StepChart[] }):
       <Chart step={step} />
       <p class="hint">
         The line under a pod shows when the API listed it as a ready endpoint. Its dotted part is the endpoint
-        lag of {duration(step.endpointLagMs)}, during which the proxies still used the pod. An exit is drawn
-        when the kubelet reported it.
+        lag of {describeDuration(step.endpointLagMs)}, during which the proxies still used the pod. An exit is
+        drawn when the kubelet reported it.
       </p>
     </section>
   )
@@ -100,21 +100,21 @@ function Chart({ step }: { readonly step: StepChart }): VNode {
 function PodRow(props: {
   readonly pod: PodLife
   readonly step: StepChart
-  readonly scale: Scale
+  readonly scale: TimeScale
   readonly y: number
 }): VNode {
   const { pod, step, scale, y } = props
   const { createdMs, goneMs = step.endMs, deletedMs = goneMs } = pod
-  const closed = ({ startMs, endMs = step.endMs }: OpenSpan, limitMs = Infinity): Span => ({
+  const closed = ({ startMs, endMs = step.endMs }: OpenSpan, limitMs = Infinity): TimeSpan => ({
     startMs,
     endMs: Math.min(endMs, limitMs),
   })
   const signalMs = Math.min(goneMs, ...pod.containers.map((one) => one.signalMs ?? Infinity))
-  const bar = (span: Span, name: string, ...labels: readonly string[]) =>
+  const bar = (span: TimeSpan, name: string, ...labels: readonly string[]) =>
     span.endMs > span.startMs && (
       <Bar scale={scale} span={span} y={y} height={16} class={name} labels={labels} />
     )
-  const line = (span: Span, name: string, label: string) => (
+  const line = (span: TimeSpan, name: string, label: string) => (
     <Bar scale={scale} span={span} y={y + 12} height={3} class={name} labels={[label]} />
   )
   const hook = pod.hookFailure === undefined ? 'preStop' : 'preStop failed'
@@ -153,7 +153,7 @@ function Moments({
   y,
 }: {
   readonly pod: PodLife
-  readonly scale: Scale
+  readonly scale: TimeScale
   readonly y: number
 }): VNode {
   const moments = pod.containers.flatMap(({ name, signal, signalMs, killedMs, exitMs, exitCode }) => {
@@ -195,7 +195,7 @@ function ClientRow({
   y,
 }: {
   readonly client: ClientLane
-  readonly scale: Scale
+  readonly scale: TimeScale
   readonly y: number
 }): VNode {
   const { name, failures, lostMs } = client

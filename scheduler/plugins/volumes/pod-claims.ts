@@ -19,7 +19,7 @@ import {
   storageOf,
   waitsForConsumer,
 } from '../../../lib/api/core/volume-binding.ts'
-import { claimNameOf, foreignClaimProblem } from '../../../lib/api/core/volume-claims.ts'
+import { volumeClaimNameOf, foreignClaimProblem } from '../../../lib/api/core/volume-claims.ts'
 import { compareQuantities } from '../../../lib/api/meta/quantity.ts'
 import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
 import type {
@@ -44,7 +44,7 @@ export interface PodClaims {
 export function podClaims(view: StorageView, pod: PodInfo): PodClaims | string {
   const sorted: Record<keyof PodClaims, PersistentVolumeClaim[]> = { bound: [], waiting: [], immediate: [] }
   for (const volume of pod.pod.spec.volumes ?? []) {
-    const name = claimNameOf(pod.pod, volume)
+    const name = volumeClaimNameOf(pod.pod, volume)
     if (name === undefined) continue
     const claim = view.claim(pod.namespace, name)
     const problem = claimProblem(pod, volume, { name, claim })

@@ -8,13 +8,13 @@ import { createNodeClock } from '../../../lib/platform/node/clock.ts'
 import { createNodeDisk } from '../../../lib/platform/node/disk.ts'
 import { complete } from '../../../lib/platform/async/slices.ts'
 import { toLogIndex, toTerm } from '../../../raft/index.ts'
-import { putOf } from '../../cluster.fixture.ts'
+import { putTransaction } from '../../cluster.fixture.ts'
 import { BackendError } from '../../errors.ts'
 import { openStoreMachine } from '../../machine/boot.ts'
 import { encodeFrame } from '../../machine/command.ts'
 import type { StoreMachine } from '../../machine/state-machine.ts'
 import { showKeyValue } from '../../mvcc/real.fixture.ts'
-import { toKeyValue } from '../../mvcc/record.ts'
+import { decodeKeyValue } from '../../mvcc/record.ts'
 import { encodeTxn } from '../../txn/txn-codec.ts'
 import { backendConformance } from '../backend.conformance.ts'
 import { createLevelHost } from './level-backend.ts'
@@ -112,7 +112,7 @@ function dumpState({ state }: StoreMachine): string {
     isCountOnly: false,
     skipsCount: false,
   })
-  return `${state.mvcc.revision}: ${records.map((record) => showKeyValue(toKeyValue(record))).join('; ')}`
+  return `${state.mvcc.revision}: ${records.map((record) => showKeyValue(decodeKeyValue(record))).join('; ')}`
 }
 
 function openMachine(directory: string): Promise<StoreMachine> {
@@ -124,7 +124,7 @@ async function filledDirectory(): Promise<{ readonly directory: string; readonly
   const directory = freshDirectory()
   const machine = await openMachine(directory)
   for (let i = 1; i <= 40; i += 1) {
-    const request = encodeTxn(putOf(`k${i % 17}`, `value ${i} `.repeat(10)))
+    const request = encodeTxn(putTransaction(`k${i % 17}`, `value ${i} `.repeat(10)))
     const data = encodeFrame({ leaseClockMs: i, commands: [{ kind: 'txn', request }] })
     complete(machine.apply([{ entry: { index: toLogIndex(i), term: toTerm(1), kind: 'normal', data } }]))
   }

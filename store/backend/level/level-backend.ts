@@ -32,7 +32,7 @@ import {
   type BackendSnapshot,
   type BackendStatus,
   type BackendWrite,
-  weightOf,
+  writeCostBytes,
 } from '../backend.ts'
 import { liveTables, undoUnfinishedEdit } from './manifest.ts'
 import { findTableCorruption } from './table-check.ts'
@@ -256,7 +256,7 @@ class LevelBackend implements Backend {
   #batches = 0
   #pendingBytes = 0
   #isFull = false
-  #buffer = { bytes: 0, readAtMs: Number.NEGATIVE_INFINITY }
+  #freeSpace = { bytes: 0, readAtMs: Number.NEGATIVE_INFINITY }
   #retry: Timer | undefined
   #gathering: Timer | undefined
   #failures = 0
@@ -302,7 +302,7 @@ class LevelBackend implements Backend {
     this.#batches += 1
     const batch = this.#batches
     let sizeBytes = 0
-    for (const write of writes) sizeBytes += weightOf(write)
+    for (const write of writes) sizeBytes += writeCostBytes(write)
     const queued = { batch, writes, sizeBytes, isOverlaid: false }
     this.#queue.push(queued)
     this.#notOverlaid.push(queued)
@@ -386,11 +386,11 @@ class LevelBackend implements Backend {
   #freeBytes(): number {
     const { clock, freeBytes, directory } = this.#options
     const nowMs = clock.monotonicMs()
-    if (nowMs - this.#buffer.readAtMs >= freeSpaceAgeMs) {
+    if (nowMs - this.#freeSpace.readAtMs >= freeSpaceAgeMs) {
       const { bavail, bsize } = freeBytes ? { bavail: freeBytes(), bsize: 1 } : statfsSync(directory)
-      this.#buffer = { bytes: bavail * bsize, readAtMs: nowMs }
+      this.#freeSpace = { bytes: bavail * bsize, readAtMs: nowMs }
     }
-    return this.#buffer.bytes
+    return this.#freeSpace.bytes
   }
 
   #written(group: readonly Queued[]): void {

@@ -1,7 +1,12 @@
 /** `StoreClient` conformance under member failures: no loss, no duplicates and no misreported outcomes. */
 import { sleep } from '../../../lib/platform/clock.ts'
 import { StoreError } from '../store-client.ts'
-import { conformanceTest, type CreateStore, type Subject, text } from './store-under-test.fixture.ts'
+import {
+  conformanceTest,
+  type CreateStore,
+  type PrefixedStore,
+  decodeUtf8,
+} from './store-under-test.fixture.ts'
 
 /** Error codes that guarantee that the write did not happen. */
 const notWritten = new Set(['no-leader', 'leader-changed', 'timeout', 'too-many-requests', 'unavailable'])
@@ -101,7 +106,7 @@ export function failoverConformance(name: string, create: CreateStore): void {
     t.ok(clock.monotonicMs() - startMs < 5_000, `both within ${clock.monotonicMs() - startMs} ms`)
     const stale = await subject.store.settle(client.range({ key: subject.key('a'), serializable: true }))
     t.same(
-      stale.kvs.map((kv) => text(kv.value)),
+      stale.kvs.map((kv) => decodeUtf8(kv.value)),
       ['1'],
     )
     const status = await subject.store.settle(client.status())
@@ -112,7 +117,7 @@ export function failoverConformance(name: string, create: CreateStore): void {
 }
 
 /** Returns the index of the leader's endpoint. */
-async function leaderIndex(subject: Subject): Promise<number> {
+async function leaderIndex(subject: PrefixedStore): Promise<number> {
   for (let tries = 0; tries < 100; tries += 1) {
     const all = await subject.store.settle(subject.store.client.status())
     const index = all.findIndex(({ status }) => status?.role === 'leader')
@@ -123,7 +128,7 @@ async function leaderIndex(subject: Subject): Promise<number> {
 }
 
 /** Creates a key, reading it back after an unknown outcome. @returns its revision */
-async function putUntilDone(subject: Subject, name: string, value: string): Promise<number> {
+async function putUntilDone(subject: PrefixedStore, name: string, value: string): Promise<number> {
   const { client, settle } = subject.store
   const key = subject.key(name)
   for (let tries = 0; tries < 20; tries += 1) {

@@ -1,5 +1,5 @@
 /** `StoreClient` conformance for leases, compaction, status and close. */
-import { bytes, conformanceTest, type CreateStore } from './store-under-test.fixture.ts'
+import { encodeUtf8, conformanceTest, type CreateStore } from './store-under-test.fixture.ts'
 
 export function maintenanceConformance(name: string, create: CreateStore): void {
   const test = conformanceTest(name, create)
@@ -104,11 +104,11 @@ export function maintenanceConformance(name: string, create: CreateStore): void 
     await settle(client.close())
     t.equal(await settle(reading), undefined)
     for (const call of [
-      () => client.range({ key: bytes('a') }),
+      () => client.range({ key: encodeUtf8('a') }),
       () => client.txn(subject.putOf('a', 'x')),
       () => client.leaseGrant(10),
       () => client.compact(1),
-      () => client.watch({ key: bytes('a') }).read(),
+      () => client.watch({ key: encodeUtf8('a') }).read(),
     ])
       t.match(await subject.refusal(call()), { code: 'closed' })
     await settle(client.close())

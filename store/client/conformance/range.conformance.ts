@@ -1,7 +1,7 @@
 /** `StoreClient` conformance for ranges. */
 import { defined } from '../../../lib/platform/assert.ts'
 import type { RangeRequest, RangeSort } from '../store-client.ts'
-import { bytes, conformanceTest, type CreateStore, text } from './store-under-test.fixture.ts'
+import { encodeUtf8, conformanceTest, type CreateStore, decodeUtf8 } from './store-under-test.fixture.ts'
 
 export function rangeConformance(name: string, create: CreateStore): void {
   const test = conformanceTest(name, create)
@@ -15,7 +15,7 @@ export function rangeConformance(name: string, create: CreateStore): void {
     t.ok(found.revision >= changed)
     const kv = defined(found.kvs[0], 'the key')
     t.same(
-      [text(kv.key), text(kv.value), kv.createRevision, kv.modRevision, kv.version, kv.lease],
+      [decodeUtf8(kv.key), decodeUtf8(kv.value), kv.createRevision, kv.modRevision, kv.version, kv.lease],
       [`${subject.store.prefix}a`, '2', created, changed, 2, undefined],
     )
     t.equal(await subject.get('b'), undefined)
@@ -103,7 +103,7 @@ export function rangeConformance(name: string, create: CreateStore): void {
     for (let i = 0; i < 20; i += 1) {
       await subject.put('a', `${i}`)
       const { kvs } = await subject.store.settle(other.range({ key: subject.key('a') }))
-      t.equal(text(defined(kvs[0], 'the key').value), `${i}`)
+      t.equal(decodeUtf8(defined(kvs[0], 'the key').value), `${i}`)
     }
     const serializable = { key: subject.key('a'), serializable: true }
     t.equal((await subject.store.settle(other.range(serializable))).kvs.length, 1)
@@ -171,7 +171,7 @@ export function rangeConformance(name: string, create: CreateStore): void {
   })
 
   void test('a key must be given', async (t, subject) => {
-    const error = await subject.refusal(subject.store.client.range({ key: bytes('') }))
+    const error = await subject.refusal(subject.store.client.range({ key: encodeUtf8('') }))
     t.match(error, { code: 'key-not-provided' })
   })
 }

@@ -38,11 +38,11 @@ export type CreateStore = (name: string) => Promise<StoreUnderTest>
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
-export const bytes = (text: string): Uint8Array => encoder.encode(text)
-export const text = (value: Uint8Array): string => decoder.decode(value)
+export const encodeUtf8 = (text: string): Uint8Array => encoder.encode(text)
+export const decodeUtf8 = (value: Uint8Array): string => decoder.decode(value)
 
 /** Test helpers that take string keys and values, relative to the test's prefix. */
-export class Subject {
+export class PrefixedStore {
   readonly store: StoreUnderTest
 
   constructor(store: StoreUnderTest) {
@@ -50,17 +50,17 @@ export class Subject {
   }
 
   key(name: string): Uint8Array {
-    return bytes(`${this.store.prefix}${name}`)
+    return encodeUtf8(`${this.store.prefix}${name}`)
   }
 
   /** Returns the key without the prefix. */
   nameOf(kv: KeyValue): string {
-    return text(kv.key).slice(this.store.prefix.length)
+    return decodeUtf8(kv.key).slice(this.store.prefix.length)
   }
 
   /** A transaction of one put. */
   putOf(name: string, value: string, options?: { lease?: string; prevKv?: boolean }): TxnRequest {
-    const put = { type: 'put' as const, key: this.key(name), value: bytes(value), ...options }
+    const put = { type: 'put' as const, key: this.key(name), value: encodeUtf8(value), ...options }
     return { compare: [], success: [put], failure: [] }
   }
 
@@ -88,7 +88,7 @@ export class Subject {
   async list(from: string, to: string, revision?: number): Promise<readonly string[]> {
     const range = { key: this.key(from), rangeEnd: this.key(to), ...(revision ? { revision } : {}) }
     const { kvs } = await this.store.settle(this.store.client.range(range))
-    return kvs.map((kv) => `${this.nameOf(kv)}=${text(kv.value)}`)
+    return kvs.map((kv) => `${this.nameOf(kv)}=${decodeUtf8(kv.value)}`)
   }
 
   async get(name: string): Promise<KeyValue | undefined> {
@@ -133,9 +133,9 @@ export class Subject {
 
 /** Returns a function that declares a test with its own store, which is closed afterwards. */
 export function conformanceTest(name: string, create: CreateStore) {
-  return (claim: string, run: (t: Test, subject: Subject) => Promise<void>) =>
+  return (claim: string, run: (t: Test, subject: PrefixedStore) => Promise<void>) =>
     t.test(`${name}: ${claim}`, async (t) => {
-      const subject = new Subject(await create(claim))
+      const subject = new PrefixedStore(await create(claim))
       try {
         await run(t, subject)
       } finally {

@@ -1,7 +1,7 @@
 /** `StoreClient` conformance for transactions. */
 import { defined } from '../../../lib/platform/assert.ts'
-import type { Compare, Operation, OperationResult } from '../store-client.ts'
-import { bytes, conformanceTest, type CreateStore, text } from './store-under-test.fixture.ts'
+import type { Compare, TxnOperation, OperationResult } from '../store-client.ts'
+import { encodeUtf8, conformanceTest, type CreateStore, decodeUtf8 } from './store-under-test.fixture.ts'
 
 export function txnConformance(name: string, create: CreateStore): void {
   const test = conformanceTest(name, create)
@@ -12,7 +12,7 @@ export function txnConformance(name: string, create: CreateStore): void {
     const guarded = (expected: number, value: string) =>
       client.txn({
         compare: [{ key, target: 'mod', operator: '=', value: expected }],
-        success: [{ type: 'put', key, value: bytes(value) }],
+        success: [{ type: 'put', key, value: encodeUtf8(value) }],
         failure: [{ type: 'range', key, limit: 1 }],
       })
     const outcomes = await settle(Promise.all(Array.from({ length: 20 }, (_, i) => guarded(0, `${i}`))))
@@ -26,7 +26,7 @@ export function txnConformance(name: string, create: CreateStore): void {
     const updated = await settle(guarded(created, 'next'))
     t.same([updated.succeeded, updated.revision > created], [true, true])
     t.equal((await settle(guarded(created, 'late'))).succeeded, false)
-    t.equal(text(defined(await subject.get('a'), 'a').value), 'next')
+    t.equal(decodeUtf8(defined(await subject.get('a'), 'a').value), 'next')
   })
 
   void test('a transaction applies at one revision and returns results in request order', async (t, subject) => {
@@ -34,18 +34,18 @@ export function txnConformance(name: string, create: CreateStore): void {
     await subject.put('a', 'old')
     await subject.put('b1', '1')
     const before = await subject.put('b2', '2')
-    const success: Operation[] = [
-      { type: 'put', key: subject.key('a'), value: bytes('new'), prevKv: true },
+    const success: TxnOperation[] = [
+      { type: 'put', key: subject.key('a'), value: encodeUtf8('new'), prevKv: true },
       { type: 'delete', key: subject.key('b'), rangeEnd: subject.key('c'), prevKv: true },
-      { type: 'put', key: subject.key('d'), value: bytes('d') },
+      { type: 'put', key: subject.key('d'), value: encodeUtf8('d') },
       { type: 'range', key: subject.key('a'), rangeEnd: subject.key('e') },
     ]
     const done = await settle(client.txn({ compare: [], success, failure: [] }))
     t.ok(done.succeeded && done.revision > before)
     const [put, removed, fresh, seen] = done.results
-    t.equal(put?.type === 'put' && put.prevKv && text(put.prevKv.value), 'old')
+    t.equal(put?.type === 'put' && put.prevKv && decodeUtf8(put.prevKv.value), 'old')
     t.match(removed, { type: 'delete', deleted: 2 })
-    t.same(removed?.type === 'delete' && removed.prevKvs.map((kv) => text(kv.value)), ['1', '2'])
+    t.same(removed?.type === 'delete' && removed.prevKvs.map((kv) => decodeUtf8(kv.value)), ['1', '2'])
     t.equal(fresh?.type, 'put')
     t.same(seen?.type === 'range' && seen.kvs.map((kv) => [subject.nameOf(kv), kv.modRevision]), [
       ['a', done.revision],
@@ -102,7 +102,7 @@ export function txnConformance(name: string, create: CreateStore): void {
       ['>', 'm', true],
     ] as const)
       t.equal(
-        await holds({ key, target: 'value', operator, value: bytes(value) }),
+        await holds({ key, target: 'value', operator, value: encodeUtf8(value) }),
         expected,
         `${operator} ${value}`,
       )
@@ -138,8 +138,12 @@ export function txnConformance(name: string, create: CreateStore): void {
   void test('a nested transaction shares the revision and returns nested results', async (t, subject) => {
     const { client, settle } = subject.store
     await subject.put('a', '1')
-    const put = (each: string): Operation => ({ type: 'put', key: subject.key(each), value: bytes('x') })
-    const inner = (version: number): Operation => ({
+    const put = (each: string): TxnOperation => ({
+      type: 'put',
+      key: subject.key(each),
+      value: encodeUtf8('x'),
+    })
+    const inner = (version: number): TxnOperation => ({
       type: 'txn',
       request: {
         compare: [{ key: subject.key('a'), target: 'version', operator: '=', value: version }],
@@ -168,27 +172,27 @@ export function txnConformance(name: string, create: CreateStore): void {
     const { client, settle } = subject.store
     const lease = await settle(client.leaseGrant(60))
     await settle(client.txn(subject.putOf('a', 'kept', { lease })))
-    const put = (name: string, more: Partial<Operation & { type: 'put' }>) =>
+    const put = (name: string, more: Partial<TxnOperation & { type: 'put' }>) =>
       client.txn({
         compare: [],
         success: [{ type: 'put', key: subject.key(name), value: new Uint8Array(), ...more }],
         failure: [],
       })
-    await settle(put('a', { value: bytes('new'), ignoreLease: true }))
+    await settle(put('a', { value: encodeUtf8('new'), ignoreLease: true }))
     t.same(
-      [text(defined(await subject.get('a'), 'a').value), (await subject.get('a'))?.lease],
+      [decodeUtf8(defined(await subject.get('a'), 'a').value), (await subject.get('a'))?.lease],
       ['new', lease],
     )
     await settle(put('a', { ignoreValue: true }))
     t.same(
-      [text(defined(await subject.get('a'), 'a').value), (await subject.get('a'))?.lease],
+      [decodeUtf8(defined(await subject.get('a'), 'a').value), (await subject.get('a'))?.lease],
       ['new', undefined],
     )
     t.match(await subject.refusal(put('none', { ignoreValue: true })), { code: 'key-not-found' })
-    t.match(await subject.refusal(put('none', { ignoreLease: true, value: bytes('x') })), {
+    t.match(await subject.refusal(put('none', { ignoreLease: true, value: encodeUtf8('x') })), {
       code: 'key-not-found',
     })
-    t.match(await subject.refusal(put('a', { ignoreValue: true, value: bytes('x') })), {
+    t.match(await subject.refusal(put('a', { ignoreValue: true, value: encodeUtf8('x') })), {
       code: 'value-provided',
     })
     t.match(await subject.refusal(put('a', { ignoreLease: true, lease })), { code: 'lease-provided' })
@@ -211,9 +215,13 @@ export function txnConformance(name: string, create: CreateStore): void {
 
   void test('malformed and oversized requests fail with specific codes and write nothing', async (t, subject) => {
     const { client } = subject.store
-    const put = (each: string): Operation => ({ type: 'put', key: subject.key(each), value: bytes('x') })
+    const put = (each: string): TxnOperation => ({
+      type: 'put',
+      key: subject.key(each),
+      value: encodeUtf8('x'),
+    })
     const many = Array.from({ length: 129 }, (_, i) => put(`k${i}`))
-    const refused = async (success: readonly Operation[], code: string | RegExp) =>
+    const refused = async (success: readonly TxnOperation[], code: string | RegExp) =>
       t.match(await subject.refusal(client.txn({ compare: [], success, failure: [] })), {
         code,
       })
@@ -223,12 +231,12 @@ export function txnConformance(name: string, create: CreateStore): void {
       [put('k1'), { type: 'delete', key: subject.key('k'), rangeEnd: subject.key('l') }],
       'duplicate-key',
     )
-    const large: Operation = { type: 'put', key: subject.key('k1'), value: new Uint8Array(1_700_000) }
+    const large: TxnOperation = { type: 'put', key: subject.key('k1'), value: new Uint8Array(1_700_000) }
     await refused([large], 'request-too-large')
     await refused([{ ...large, value: new Uint8Array(5_000_000) }], 'request-too-large')
-    await refused([{ type: 'put', key: bytes(''), value: bytes('x') }], 'key-not-provided')
+    await refused([{ type: 'put', key: encodeUtf8(''), value: encodeUtf8('x') }], 'key-not-provided')
     await refused(
-      [{ type: 'put', key: subject.key('k1'), value: bytes('x'), lease: '00000000000000ff' }],
+      [{ type: 'put', key: subject.key('k1'), value: encodeUtf8('x'), lease: '00000000000000ff' }],
       'lease-not-found',
     )
     t.same(await subject.list('k', 'l'), [])

@@ -1,7 +1,7 @@
 /** `StoreClient` conformance for watches: each change once, in order, with revisions never split. */
 import { defined } from '../../../lib/platform/assert.ts'
-import type { Operation } from '../store-client.ts'
-import { bytes, conformanceTest, type CreateStore, text } from './store-under-test.fixture.ts'
+import type { TxnOperation } from '../store-client.ts'
+import { encodeUtf8, conformanceTest, type CreateStore, decodeUtf8 } from './store-under-test.fixture.ts'
 
 export function watchConformance(name: string, create: CreateStore): void {
   const test = conformanceTest(name, create)
@@ -24,8 +24,8 @@ export function watchConformance(name: string, create: CreateStore): void {
     const [created, changed] = history.batches.flatMap((batch) => batch.events)
     const [removed] = later.batches.flatMap((batch) => batch.events)
     t.same([created?.prevKv, created?.kv.version, created?.kv.createRevision], [undefined, 1, first])
-    t.same([text(defined(changed?.prevKv, 'before').value), changed?.kv.version], ['1', 2])
-    t.same([text(defined(removed?.prevKv, 'before').value), removed?.kv.value.length], ['2', 0])
+    t.same([decodeUtf8(defined(changed?.prevKv, 'before').value), changed?.kv.version], ['1', 2])
+    t.same([decodeUtf8(defined(removed?.prevKv, 'before').value), removed?.kv.value.length], ['2', 0])
     watch.cancel()
     t.equal(await settle(watch.read()), undefined)
     watch.cancel()
@@ -73,7 +73,7 @@ export function watchConformance(name: string, create: CreateStore): void {
     const names = Array.from({ length: 100 }, (_, i) => `k${String(99 - i).padStart(2, '0')}`)
     for (let round = 0; round < 5; round += 1) {
       const success = names.map(
-        (each): Operation => ({ type: 'put', key: subject.key(each), value: bytes(`${round}`) }),
+        (each): TxnOperation => ({ type: 'put', key: subject.key(each), value: encodeUtf8(`${round}`) }),
       )
       await settle(client.txn({ compare: [], success, failure: [] }))
     }
@@ -131,7 +131,7 @@ export function watchConformance(name: string, create: CreateStore): void {
     for (const { i } of watches) await subject.put(`k${i}/x`, `${i}`)
     for (const { i, watch } of open) {
       const { batches } = await subject.events(watch, 1)
-      const values = batches.flatMap((batch) => batch.events.map(({ kv }) => text(kv.value)))
+      const values = batches.flatMap((batch) => batch.events.map(({ kv }) => decodeUtf8(kv.value)))
       t.same(values, [`${i}`])
     }
     for (const { watch } of open) watch.cancel()

@@ -8,7 +8,7 @@ import { backoffMs, backoffs, deadlinesMs } from '../../../lib/platform/timeouts
 import type { Random } from '../../../lib/platform/random.ts'
 import { defined } from '../../../lib/platform/assert.ts'
 import { stretchMs } from '../../../lib/platform/timeouts/slowdown.ts'
-import { type CallOptions, StoreError } from '../store-client.ts'
+import { type StoreCallOptions, StoreError } from '../store-client.ts'
 import { type EtcdEndpoint, requireLeader } from './etcd-endpoint.ts'
 import { classifyError } from './etcd-errors.ts'
 
@@ -93,7 +93,7 @@ export class EtcdCalls {
   }
 
   /** @returns the encoded response. @throws StoreError, or the signal's reason */
-  async call(call: EtcdCall, options: CallOptions = {}): Promise<Uint8Array> {
+  async call(call: EtcdCall, options: StoreCallOptions = {}): Promise<Uint8Array> {
     if (this.#isClosed) throw closed()
     options.signal?.throwIfAborted()
     if (this.#inFlight >= callsMax)
@@ -108,7 +108,7 @@ export class EtcdCalls {
 
   async #callUntilDone(
     call: EtcdCall,
-    { signal, timeoutMs = stretchMs(deadlinesMs.call, this.#clock.slowdown()) }: CallOptions,
+    { signal, timeoutMs = stretchMs(deadlinesMs.call, this.#clock.slowdown()) }: StoreCallOptions,
   ): Promise<Uint8Array> {
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs
     let last: StoreError | undefined

@@ -11,17 +11,20 @@ import type { Random } from '../../../lib/platform/random.ts'
 import { assert, defined, messageOf } from '../../../lib/platform/assert.ts'
 import {
   CompactionRequest,
-  RangeRequest as RangeRequestMessage,
-  RangeResponse as RangeResponseMessage,
+  EtcdRangeRequest as RangeRequestMessage,
+  EtcdRangeResponse as RangeResponseMessage,
 } from '../../etcd-protocol/kv.ts'
-import { TxnRequest as TxnRequestMessage, TxnResponse as TxnResponseMessage } from '../../etcd-protocol/kv.ts'
+import {
+  EtcdTxnRequest as TxnRequestMessage,
+  EtcdTxnResponse as TxnResponseMessage,
+} from '../../etcd-protocol/kv.ts'
 import { LeaseGrantRequest, LeaseGrantResponse, LeaseIdRequest } from '../../etcd-protocol/lease.ts'
 import { noId } from '../../../lib/platform/encoding/protobuf/field.ts'
 import { tunable } from '../../../lib/platform/instrumentation/tunable.ts'
 import { toKeyText } from '../../mvcc/key.ts'
 import { isReadOnly } from '../../txn/validate.ts'
 import {
-  type CallOptions,
+  type StoreCallOptions,
   type KeyValue,
   type MemberStatus,
   type RangeRequest,
@@ -35,7 +38,7 @@ import {
 } from '../store-client.ts'
 import { EtcdCalls } from './etcd-calls.ts'
 import { EtcdEndpoint, type EndpointStatus, paths } from './etcd-endpoint.ts'
-import { rangeMessage, toRange, toResults, txnMessage } from './etcd-messages.ts'
+import { rangeMessage, fromEtcdRangeResponse, toResults, txnMessage } from './etcd-messages.ts'
 import { EtcdWatches } from './etcd-watches.ts'
 
 export interface EtcdClientOptions {
@@ -85,7 +88,7 @@ class EtcdClient implements StoreClient {
     this.#watches = new EtcdWatches(platform.clock, platform.log, this.#calls)
   }
 
-  async range(request: RangeRequest, options?: CallOptions): Promise<RangeResponse> {
+  async range(request: RangeRequest, options?: StoreCallOptions): Promise<RangeResponse> {
     for (let tries = 1; ; tries += 1) {
       try {
         return await this.#rangeOnce(request, options)
@@ -97,7 +100,7 @@ class EtcdClient implements StoreClient {
   }
 
   /** Reads all pages at one revision and combines them. */
-  async #rangeOnce(request: RangeRequest, options: CallOptions | undefined): Promise<RangeResponse> {
+  async #rangeOnce(request: RangeRequest, options: StoreCallOptions | undefined): Promise<RangeResponse> {
     const wanted = request.limit || Number.POSITIVE_INFINITY
     const isPaged = request.rangeEnd !== undefined && !request.countOnly && isByKey(request)
     const first = await this.#page(
@@ -120,7 +123,7 @@ class EtcdClient implements StoreClient {
     return { revision: first.revision, kvs, more: first.count > kvs.length, count: first.count }
   }
 
-  async #page(request: RangeRequest, options: CallOptions | undefined): Promise<RangeResponse> {
+  async #page(request: RangeRequest, options: StoreCallOptions | undefined): Promise<RangeResponse> {
     const response = await this.#calls.call(
       {
         path: paths.range,
@@ -133,10 +136,10 @@ class EtcdClient implements StoreClient {
     )
     const found = decodeResponse(RangeResponseMessage, response, 'unavailable')
     this.#calls.sawTerm(found.header?.raftTerm ?? 0)
-    return toRange(found, 0)
+    return fromEtcdRangeResponse(found, 0)
   }
 
-  async txn(request: TxnRequest, options?: CallOptions): Promise<TxnResponse> {
+  async txn(request: TxnRequest, options?: StoreCallOptions): Promise<TxnResponse> {
     const key = request.compare[0]?.key ?? firstKey(request)
     const response = await this.#calls.call(
       {
@@ -157,18 +160,18 @@ class EtcdClient implements StoreClient {
     return this.#watches.open(request)
   }
 
-  async leaseGrant(ttlSeconds: number, options?: CallOptions): Promise<string> {
+  async leaseGrant(ttlSeconds: number, options?: StoreCallOptions): Promise<string> {
     const message = LeaseGrantRequest.encode({ ttl: Math.ceil(ttlSeconds) })
     const response = await this.#write(paths.leaseGrant, 'lease grant', message, options)
     return decodeResponse(LeaseGrantResponse, response, 'unknown-outcome').id
   }
 
-  async leaseRevoke(lease: string, options?: CallOptions): Promise<void> {
+  async leaseRevoke(lease: string, options?: StoreCallOptions): Promise<void> {
     const message = LeaseIdRequest.encode({ id: lease })
     await this.#write(paths.leaseRevoke, `revoke of lease ${lease}`, message, options)
   }
 
-  async compact(revision: number, options?: CallOptions): Promise<void> {
+  async compact(revision: number, options?: StoreCallOptions): Promise<void> {
     const message = CompactionRequest.encode({ revision })
     await this.#write(paths.compact, `compaction of revision ${revision}`, message, options)
   }
@@ -177,13 +180,13 @@ class EtcdClient implements StoreClient {
     path: string,
     attempted: string,
     message: Uint8Array,
-    options: CallOptions | undefined,
+    options: StoreCallOptions | undefined,
   ): Promise<Uint8Array> {
     return this.#calls.call({ path, message, kind: 'write', attempted }, options)
   }
 
   status(
-    options?: CallOptions,
+    options?: StoreCallOptions,
   ): Promise<
     readonly { readonly endpoint: string; readonly status?: MemberStatus; readonly error?: string }[]
   > {

@@ -10,7 +10,7 @@ import { GrpcError, grpcCodes } from '../../../lib/platform/grpc.ts'
 import { codeOfText } from '../../etcd-protocol/statuses.ts'
 import { StoreError, type StoreErrorCode } from '../store-client.ts'
 
-export interface Verdict {
+export interface ErrorClassification {
   /** The error to report if the request is not retried. */
   readonly error: StoreError
   readonly mayRetry: boolean
@@ -44,7 +44,11 @@ export function codeOfRefusal(text: string): StoreErrorCode | undefined {
 }
 
 /** Classifies a failed call. `attempted` describes the request and endpoint for the error message. */
-export function classifyError(error: GrpcError, kind: 'read' | 'write', attempted: string): Verdict {
+export function classifyError(
+  error: GrpcError,
+  kind: 'read' | 'write',
+  attempted: string,
+): ErrorClassification {
   const reported = error.maybeDelivered ? codeOf(error) : undefined
   const text = `${attempted}: ${error.message}`
   if (!error.maybeDelivered) return again(new StoreError('no-leader', text, { cause: error }))
@@ -62,7 +66,7 @@ export function classifyError(error: GrpcError, kind: 'read' | 'write', attempte
   return { error: unknown, mayRetry: false, isEndpointFailure: true }
 }
 
-function again(error: StoreError): Verdict {
+function again(error: StoreError): ErrorClassification {
   return { error, mayRetry: true, isEndpointFailure: true }
 }
 

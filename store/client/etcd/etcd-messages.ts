@@ -1,6 +1,6 @@
 /** Converts between `StoreClient` types and etcd's protobuf messages. */
 import {
-  Compare as CompareMessage,
+  EtcdCompare as CompareMessage,
   type ReadResponseOp,
   type ReadTxnResponse,
   type WrittenRequestOp,
@@ -12,14 +12,14 @@ import type { Read, Written } from '../../../lib/platform/encoding/protobuf/mess
 import type {
   Compare,
   KeyValue,
-  Operation,
+  TxnOperation,
   OperationResult,
   RangeRequest,
   RangeResponse,
   TxnRequest,
 } from '../store-client.ts'
 
-export function rangeMessage(request: RangeRequest): Written<typeof kv.RangeRequest> {
+export function rangeMessage(request: RangeRequest): Written<typeof kv.EtcdRangeRequest> {
   return {
     key: request.key,
     rangeEnd: request.rangeEnd,
@@ -71,7 +71,7 @@ function compareMessage(compare: Compare): Written<typeof CompareMessage> {
   }
 }
 
-function operationMessage(operation: Operation): WrittenRequestOp {
+function operationMessage(operation: TxnOperation): WrittenRequestOp {
   switch (operation.type) {
     case 'put': {
       const { type: _type, ...put } = operation
@@ -89,7 +89,7 @@ function operationMessage(operation: Operation): WrittenRequestOp {
 }
 
 /** Copies the key and value, so that they do not pin the whole response in memory. */
-export function toKeyValue(message: Read<typeof kv.KeyValue>): KeyValue {
+export function fromEtcdKeyValue(message: Read<typeof kv.EtcdKeyValue>): KeyValue {
   const { key, value, createRevision, modRevision, version, lease } = message
   return {
     key: key.slice(),
@@ -102,10 +102,13 @@ export function toKeyValue(message: Read<typeof kv.KeyValue>): KeyValue {
 }
 
 /** `revision` is the enclosing response's revision, used if the range has no header. */
-export function toRange(message: Read<typeof kv.RangeResponse>, revision: number): RangeResponse {
+export function fromEtcdRangeResponse(
+  message: Read<typeof kv.EtcdRangeResponse>,
+  revision: number,
+): RangeResponse {
   return {
     revision: message.header?.revision || revision,
-    kvs: message.kvs.map(toKeyValue),
+    kvs: message.kvs.map(fromEtcdKeyValue),
     more: message.more,
     count: message.count,
   }
@@ -120,15 +123,15 @@ export function toResults(
 
 function toResult(response: ReadResponseOp, revision: number): OperationResult {
   const { responsePut, responseDeleteRange, responseTxn, responseRange } = response
-  if (responsePut) return { type: 'put', prevKv: responsePut.prevKv && toKeyValue(responsePut.prevKv) }
+  if (responsePut) return { type: 'put', prevKv: responsePut.prevKv && fromEtcdKeyValue(responsePut.prevKv) }
   if (responseDeleteRange) {
     const { deleted, prevKvs } = responseDeleteRange
-    return { type: 'delete', deleted, prevKvs: prevKvs.map(toKeyValue) }
+    return { type: 'delete', deleted, prevKvs: prevKvs.map(fromEtcdKeyValue) }
   }
   if (responseTxn) {
     const { succeeded, responses } = responseTxn
     return { type: 'txn', succeeded, results: toResults(responses, revision) }
   }
   const found = responseRange ?? { header: undefined, kvs: [], more: false, count: 0 }
-  return { type: 'range', ...toRange(found, revision) }
+  return { type: 'range', ...fromEtcdRangeResponse(found, revision) }
 }

@@ -9,23 +9,17 @@
  * the last event's revision is used.
  */
 import type { Read } from '../../../lib/platform/encoding/protobuf/message.ts'
-import type { WatchResponse, WatchRequest as WatchRequestMessage } from '../../etcd-protocol/watch.ts'
+import type { WatchResponse, EtcdWatchRequest as WatchRequestMessage } from '../../etcd-protocol/watch.ts'
 import type { Written } from '../../../lib/platform/encoding/protobuf/message.ts'
-import {
-  StoreError,
-  type Watch,
-  type WatchBatch,
-  type WatchEvent,
-  type WatchRequest,
-} from '../store-client.ts'
+import { StoreError, type Watch, type WatchBatch, type KeyEvent, type WatchRequest } from '../store-client.ts'
 import { WatchQueue } from '../watch-queue.ts'
 import { codeOfRefusal } from './etcd-errors.ts'
-import { toKeyValue } from './etcd-messages.ts'
+import { fromEtcdKeyValue } from './etcd-messages.ts'
 
 export type WatchMessage = Read<typeof WatchResponse>
 
 /** The stream that a watch is attached to. */
-export interface WatchHost {
+export interface EtcdWatchHost {
   send(message: Written<typeof WatchRequestMessage>): void
   sendProgressRequest(): void
   /** Stops routing responses with this id to the watch. */
@@ -45,7 +39,7 @@ export class EtcdWatch implements Watch {
   readonly #owner: WatchOwner
   readonly #queue: WatchQueue
   #next: number | undefined
-  #host: WatchHost | undefined
+  #host: EtcdWatchHost | undefined
   #id = ''
   #isCreated = false
   #wantsProgress = false
@@ -69,7 +63,7 @@ export class EtcdWatch implements Watch {
   }
 
   /** Sends the create request under `id`, unless the queue is full or ended. @returns whether it was sent */
-  attach(host: WatchHost, id: string): boolean {
+  attach(host: EtcdWatchHost, id: string): boolean {
     if (this.#host || this.#queue.isEnded || this.#queue.isFull) return false
     this.#host = host
     this.#id = id
@@ -119,12 +113,15 @@ export class EtcdWatch implements Watch {
   #events(found: WatchMessage['events']): void {
     const next = this.#next ?? 0
     let sizeBytes = 0
-    const events: WatchEvent[] = []
+    const events: KeyEvent[] = []
     for (const { type, kv, prevKv } of found) {
       if (kv === undefined || kv.modRevision < next) continue
       sizeBytes += kv.key.length + kv.value.length + (prevKv?.value.length ?? 0)
-      const event = { type: type === 'DELETE' ? ('delete' as const) : ('put' as const), kv: toKeyValue(kv) }
-      events.push(prevKv && this.#request.prevKv ? { ...event, prevKv: toKeyValue(prevKv) } : event)
+      const event = {
+        type: type === 'DELETE' ? ('delete' as const) : ('put' as const),
+        kv: fromEtcdKeyValue(kv),
+      }
+      events.push(prevKv && this.#request.prevKv ? { ...event, prevKv: fromEtcdKeyValue(prevKv) } : event)
     }
     const last = events.at(-1)
     if (last === undefined) return

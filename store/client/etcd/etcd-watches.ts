@@ -7,12 +7,12 @@ import type { Clock, Timer } from '../../../lib/platform/clock.ts'
 import type { GrpcClientStream } from '../../../lib/platform/grpc.ts'
 import type { Log } from '../../../lib/platform/log.ts'
 import type { Written } from '../../../lib/platform/encoding/protobuf/message.ts'
-import { WatchRequest as WatchRequestMessage, WatchResponse } from '../../etcd-protocol/watch.ts'
+import { EtcdWatchRequest as WatchRequestMessage, WatchResponse } from '../../etcd-protocol/watch.ts'
 import { StoreError, type Watch, type WatchRequest } from '../store-client.ts'
 import type { EtcdCalls } from './etcd-calls.ts'
 import { type EtcdEndpoint, paths, requireLeader } from './etcd-endpoint.ts'
 import { supportsProgress } from './etcd-version.ts'
-import { EtcdWatch, type WatchMessage, type WatchHost } from './etcd-watch.ts'
+import { EtcdWatch, type WatchMessage, type EtcdWatchHost } from './etcd-watch.ts'
 
 /** Maximum number of watches per client. */
 const watchesMax = 10_000
@@ -150,7 +150,7 @@ interface StreamEvents {
 }
 
 /** One watch stream on one member. */
-class Stream implements WatchHost {
+class Stream implements EtcdWatchHost {
   readonly endpoint: EtcdEndpoint
   readonly byId = new Map<string, EtcdWatch>()
   readonly #events: StreamEvents

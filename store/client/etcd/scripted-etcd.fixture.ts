@@ -4,7 +4,7 @@ import { grpcCodes } from '../../../lib/platform/grpc.ts'
 import { type SimProcess, SimWorld } from '../../../lib/platform/sim/index.ts'
 import { StatusResponse } from '../../etcd-protocol/maintenance.ts'
 import type { Read, Written } from '../../../lib/platform/encoding/protobuf/message.ts'
-import { WatchRequest, WatchResponse } from '../../etcd-protocol/watch.ts'
+import { EtcdWatchRequest, WatchResponse } from '../../etcd-protocol/watch.ts'
 import type { StoreClient } from '../store-client.ts'
 import { createEtcdClient } from './etcd-client.ts'
 
@@ -13,7 +13,7 @@ export const port = 2379
 /** One watch stream that the client has opened. */
 export interface ScriptedStream {
   readonly member: string
-  readonly requests: Read<typeof WatchRequest>[]
+  readonly requests: Read<typeof EtcdWatchRequest>[]
   readonly metadata: Readonly<Record<string, string>>
   send(response: Written<typeof WatchResponse>): void
   sendBytes(bytes: Uint8Array): void
@@ -31,7 +31,7 @@ export class ScriptedEtcd {
   /** Handles range calls. Defaults to `onCall`. */
   onRange: ((call: GrpcServerCall, message: Uint8Array) => void) | undefined
   /** Called for each message of a watch stream. */
-  onWatch: (request: Read<typeof WatchRequest>, stream: ScriptedStream) => void = () => {}
+  onWatch: (request: Read<typeof EtcdWatchRequest>, stream: ScriptedStream) => void = () => {}
   version = '3.5.21'
   refusesStatus = false
   raftTerm = 2
@@ -100,7 +100,7 @@ export class ScriptedEtcd {
     }
     this.streams.push(stream)
     call.onMessage = (bytes) => {
-      const request = WatchRequest.decode(bytes)
+      const request = EtcdWatchRequest.decode(bytes)
       stream.requests.push(request)
       this.onWatch(request, stream)
     }

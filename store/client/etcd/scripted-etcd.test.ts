@@ -1,9 +1,9 @@
 import t from 'tap'
 import { grpcCodes } from '../../../lib/platform/grpc.ts'
 import { defined } from '../../../lib/platform/assert.ts'
-import { RangeRequest, RangeResponse, TxnResponse } from '../../etcd-protocol/kv.ts'
+import { EtcdRangeRequest, EtcdRangeResponse, EtcdTxnResponse } from '../../etcd-protocol/kv.ts'
 import type { Written } from '../../../lib/platform/encoding/protobuf/message.ts'
-import type { Event } from '../../etcd-protocol/kv.ts'
+import type { EtcdEvent } from '../../etcd-protocol/kv.ts'
 import { StoreError, type Watch } from '../store-client.ts'
 import { ScriptedEtcd } from './scripted-etcd.fixture.ts'
 
@@ -15,7 +15,7 @@ const put = (key: string) => ({
 })
 const members = ['m1', 'm2', 'm3']
 const created = (watchId: string, revision: number) => ({ watchId, created: true, header: { revision } })
-const event = (modRevision: number): Written<typeof Event> => ({
+const event = (modRevision: number): Written<typeof EtcdEvent> => ({
   type: 'PUT',
   kv: { key: bytes('k'), value: bytes(`${modRevision}`), modRevision, createRevision: 2, version: 1 },
 })
@@ -44,7 +44,7 @@ void t.test('a write rejected for lack of a leader is retried on other members',
     t.equal(call.metadata['hasleader'], 'true')
     refusals += 1
     if (refusals < 4) call.finish({ code: grpcCodes.unavailable, message: 'etcdserver: no leader' })
-    else call.reply(TxnResponse.encode({ header: { revision: 7 }, succeeded: true }))
+    else call.reply(EtcdTxnResponse.encode({ header: { revision: 7 }, succeeded: true }))
   }
   const client = etcd.client(members)
   t.match(await etcd.settle(client.txn(put('a'))), { revision: 7, succeeded: true })
@@ -67,7 +67,7 @@ void t.test('a read is retried on another member if its member dies', async (t) 
   const etcd = await scripted()
   etcd.onCall = (call, member) => {
     if (etcd.calls.length === 1) etcd.world.kill(defined(etcd.processes.get(member), member))
-    else call.reply(RangeResponse.encode({ header: { revision: 5 }, count: 0 }))
+    else call.reply(EtcdRangeResponse.encode({ header: { revision: 5 }, count: 0 }))
   }
   const client = etcd.client(members)
   t.match(await etcd.settle(client.range({ key: bytes('a') })), { revision: 5, kvs: [] })
@@ -81,7 +81,7 @@ void t.test(
     const etcd = await scripted()
     etcd.onCall = (call, member) => {
       if (etcd.calls.length === 1) etcd.world.pause(defined(etcd.processes.get(member), member))
-      else call.reply(RangeResponse.encode({ header: { revision: 5 }, count: 0 }))
+      else call.reply(EtcdRangeResponse.encode({ header: { revision: 5 }, count: 0 }))
     }
     const client = etcd.client(members)
     const startMs = etcd.world.nowMs
@@ -105,7 +105,7 @@ void t.test('a write lost with a dead leader fails as unknown soon after the nex
   t.match(error.message, /the leader changed/)
   t.ok(etcd.world.nowMs - startMs < 600, `after ${etcd.world.nowMs - startMs} ms`)
   etcd.onCall = (call) =>
-    call.reply(TxnResponse.encode({ header: { revision: 7, raftTerm: 3 }, succeeded: true }))
+    call.reply(EtcdTxnResponse.encode({ header: { revision: 7, raftTerm: 3 }, succeeded: true }))
   t.equal((await etcd.settle(client.txn(put('a')))).revision, 7)
   await client.close()
 })
@@ -114,7 +114,7 @@ void t.test('the first observed term does not count as a leader change', async (
   const etcd = await scripted()
   etcd.onCall = (call, member) => {
     const { clock } = defined(etcd.processes.get(member), member).platform
-    const response = TxnResponse.encode({ header: { revision: 7, raftTerm: 2 }, succeeded: true })
+    const response = EtcdTxnResponse.encode({ header: { revision: 7, raftTerm: 2 }, succeeded: true })
     clock.setTimer(500, () => call.reply(response))
   }
   const client = etcd.client(members)
@@ -149,7 +149,7 @@ void t.test(
       etcd.processes
         .get(member)
         ?.platform.clock.setTimer(3000, () =>
-          call.reply(TxnResponse.encode({ header: { revision: 7, clusterId } })),
+          call.reply(EtcdTxnResponse.encode({ header: { revision: 7, clusterId } })),
         )
     const client = etcd.client(['m1'])
     t.match(await etcd.settle(client.txn(put('a'))), { revision: 7 })
@@ -162,13 +162,13 @@ void t.test(
 void t.test('no request is sent to a member of another cluster', async (t) => {
   const etcd = await scripted()
   etcd.clusterIds = { m2: '00000000000000c2' }
-  etcd.onCall = (call) => call.reply(RangeResponse.encode({ header: { revision: 5 }, count: 0 }))
+  etcd.onCall = (call) => call.reply(EtcdRangeResponse.encode({ header: { revision: 5 }, count: 0 }))
   const client = etcd.client(['m1', 'm2'])
   for (let i = 0; i < 3; i += 1) await etcd.settle(client.range({ key: bytes('a') }))
   const first = etcd.calls[0]?.slice(0, 2)
   etcd.onCall = (call, member) => {
     if (etcd.calls.length === 4) etcd.world.kill(defined(etcd.processes.get(member), member))
-    else call.reply(RangeResponse.encode({ header: { revision: 5 }, count: 0 }))
+    else call.reply(EtcdRangeResponse.encode({ header: { revision: 5 }, count: 0 }))
   }
   const error = await refusal(etcd, client.range({ key: bytes('a') }, { timeoutMs: 1_000 }))
   t.match(error.message, /another cluster|cannot connect to m.:2379: refused/)
@@ -181,7 +181,7 @@ void t.test('a list is paginated at one revision and restarts if that revision i
   const requests: string[] = []
   const total = 12_000
   const respond = (bytesOfRequest: Uint8Array) => {
-    const { key, limit, revision } = RangeRequest.decode(bytesOfRequest)
+    const { key, limit, revision } = EtcdRangeRequest.decode(bytesOfRequest)
     const from = key.length === 1 ? 0 : Number(new TextDecoder().decode(key.subarray(1, 7))) + 1
     requests.push(`${from} ${limit} ${revision}`)
     const length = Math.min(limit, total - from)
@@ -193,7 +193,7 @@ void t.test('a list is paginated at one revision and restarts if that revision i
   }
   etcd.onRange = (call, message) => {
     if (requests.length !== 1) {
-      call.reply(RangeResponse.encode(respond(message)))
+      call.reply(EtcdRangeResponse.encode(respond(message)))
       return
     }
     requests.push('compacted')

@@ -1,15 +1,15 @@
 import t from 'tap'
 import * as table from '../../etcd-protocol/auth.ts'
 import { Empty } from '../../etcd-protocol/header.ts'
-import type { Message } from '../../../lib/platform/encoding/protobuf/message.ts'
-import { bytes, EtcdWorld, text } from './etcd-world.fixture.ts'
+import type { ProtobufMessage } from '../../../lib/platform/encoding/protobuf/message.ts'
+import { bytesOfText, EtcdWorld, textOfBytes } from './etcd-world.fixture.ts'
 
-const b = bytes
+const b = bytesOfText
 
 async function start(seed: bigint) {
   const world = new EtcdWorld({ seed, members: 1 })
   await world.start()
-  const call = <Out, In>(method: string, requests: Message<Out, In>, request: In, token?: string) =>
+  const call = <Out, In>(method: string, requests: ProtobufMessage<Out, In>, request: In, token?: string) =>
     world
       .at()
       .raw(`/etcdserverpb.Auth/${method}`, requests.encode(request), token === undefined ? {} : { token })
@@ -33,7 +33,7 @@ void t.test('users, roles and permissions can be created, listed and deleted', a
     (await call('RoleGet', table.RoleRequest, { role: 'reader' })).sent[0] ?? b(''),
   )
   t.same(
-    role.perm.map(({ permType, key, rangeEnd }) => [permType, text(key), text(rangeEnd)]),
+    role.perm.map(({ permType, key, rangeEnd }) => [permType, textOfBytes(key), textOfBytes(rangeEnd)]),
     [['READ', 'a', 'b']],
   )
   const user = (await call('UserGet', table.NameRequest, { name: 'ann' })).sent[0] ?? b('')

@@ -5,7 +5,7 @@ import {
   AuthenticateResponse,
   AuthStatusResponse,
   NameRequest,
-  type Permission as PermissionTable,
+  type EtcdPermission as PermissionTable,
   RoleGetResponse,
   RoleGrantPermissionRequest,
   RoleRequest,
@@ -20,13 +20,13 @@ import {
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
 import type { Read, Written } from '../../../lib/platform/encoding/protobuf/message.ts'
 import { fromKeyText, toKeyText } from '../../mvcc/key.ts'
-import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
+import { type CallHandler, type EtcdContext, type GrpcReply, unary } from './calls.ts'
 
 export function authMethods(context: EtcdContext): Readonly<Record<string, CallHandler>> {
   return { ...switchMethods(context), ...userMethods(context), ...roleMethods(context) }
 }
 
-function done({ replies }: EtcdContext, reply: Reply) {
+function done({ replies }: EtcdContext, reply: GrpcReply) {
   return reply.onResult(({ revision }: { readonly revision: number }) =>
     reply.send(HeaderOnly.encode({ header: replies.header(revision) })),
   )

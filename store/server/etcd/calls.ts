@@ -16,7 +16,7 @@ import { NotLeader } from '../responder.ts'
 import type { Credentials, MethodAccess } from '../auth.ts'
 import type { ClientOperations } from '../authorized-operations.ts'
 import type { StoreService } from '../service.ts'
-import { EtcdRefusal, noLeader, statusOf } from './errors.ts'
+import { EtcdRefusal, noLeader, grpcStatusOf } from './errors.ts'
 import type { Replies } from './replies.ts'
 
 export interface EtcdContext {
@@ -29,7 +29,7 @@ export interface EtcdContext {
 export type CallHandler = (call: GrpcServerCall) => void
 
 /** The response side of one call. */
-export class Reply {
+export class GrpcReply {
   readonly call: GrpcServerCall
   /** Undefined if the call is anonymous or auth is disabled. */
   readonly caller: Caller | undefined
@@ -48,7 +48,7 @@ export class Reply {
   }
 
   fail(error: StoreError | NotLeader): void {
-    this.call.finish(statusOf(error))
+    this.call.finish(grpcStatusOf(error))
   }
 
   refuse(status: GrpcStatus): void {
@@ -67,7 +67,7 @@ export class Reply {
 /** Converts a handler's exception to a status. Rethrows unexpected errors. */
 export function statusOfThrown(error: unknown): GrpcStatus {
   if (error instanceof EtcdRefusal) return error.status
-  if (error instanceof StoreError || error instanceof NotLeader) return statusOf(error)
+  if (error instanceof StoreError || error instanceof NotLeader) return grpcStatusOf(error)
   // Only transactions are decoded with a message limit.
   if (error instanceof TooManyMessages) return statuses['too-many-operations']
   if (error instanceof ProtoError) {
@@ -105,7 +105,7 @@ export function withCaller(
     return
   }
   service.auth.callerOf(credentialsOf(call), (caller) => {
-    if (caller instanceof StoreError) call.finish(statusOf(caller))
+    if (caller instanceof StoreError) call.finish(grpcStatusOf(caller))
     else guarded(caller)
   })
 }
@@ -139,7 +139,10 @@ function accessOf(path: string): MethodAccess {
 }
 
 /** Builds a handler for a single-request method. It may stream responses with `call.send`. */
-export function unary(context: EtcdContext, run: (message: Uint8Array, reply: Reply) => void): CallHandler {
+export function unary(
+  context: EtcdContext,
+  run: (message: Uint8Array, reply: GrpcReply) => void,
+): CallHandler {
   return (call) => {
     let hasRequest = false
     call.onMessage = (message) => {
@@ -158,7 +161,7 @@ export function unary(context: EtcdContext, run: (message: Uint8Array, reply: Re
         }
       }
       withCaller(context, call, (caller) => {
-        if (!isGone) run(message, new Reply(context.service, call, caller))
+        if (!isGone) run(message, new GrpcReply(context.service, call, caller))
       })
     }
     call.onEnd = () => {
@@ -175,7 +178,7 @@ export function endIfUnread(call: GrpcServerCall): boolean {
   const isUnread = call.bufferedBytes() > unreadBytesMax
   if (isUnread) {
     const text = `${call.bufferedBytes()} bytes of responses are unread`
-    call.finish(statusOf(new StoreError('too-many-requests', text)))
+    call.finish(grpcStatusOf(new StoreError('too-many-requests', text)))
   }
   return isUnread
 }

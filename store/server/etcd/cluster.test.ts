@@ -9,15 +9,15 @@ import {
   MoveLeaderRequest,
   StatusResponse,
 } from '../../etcd-protocol/maintenance.ts'
-import type { Message } from '../../../lib/platform/encoding/protobuf/message.ts'
-import { bytes, EtcdWorld } from './etcd-world.fixture.ts'
+import type { ProtobufMessage } from '../../../lib/platform/encoding/protobuf/message.ts'
+import { bytesOfText, EtcdWorld } from './etcd-world.fixture.ts'
 
 async function start(seed: bigint) {
   const world = new EtcdWorld({ seed })
   const leader = await world.start()
   const invoke = <Out, In, Out2, In2>(
     method: string,
-    messages: readonly [Message<Out, In>, Message<Out2, In2>],
+    messages: readonly [ProtobufMessage<Out, In>, ProtobufMessage<Out2, In2>],
     request: In,
     member = leader,
   ) => world.at(member).unary(`/etcdserverpb.${method}`, messages, request)
@@ -103,7 +103,7 @@ void t.test('members with the same state have the same hash, before and after de
   await t.rejects(invoke('Maintenance/HashKV', [HashKvRequest, HashKvResponse], { revision: 9 }), {
     code: 11,
   })
-  t.equal((await world.at().raw('/etcdserverpb.Maintenance/HashKV', bytes('?'))).status?.code, 13)
+  t.equal((await world.at().raw('/etcdserverpb.Maintenance/HashKV', bytesOfText('?'))).status?.code, 13)
 })
 
 void t.test('a learner serves only serializable reads until it is promoted', async (t) => {
@@ -120,13 +120,16 @@ void t.test('a learner serves only serializable reads until it is promoted', asy
     cluster.members.map(({ name }) => name),
   )
   await cluster.startMember(learner)
-  const range = [kv.RangeRequest, kv.RangeResponse] as const
-  const stale = { key: bytes('a'), serializable: true }
+  const range = [kv.EtcdRangeRequest, kv.EtcdRangeResponse] as const
+  const stale = { key: bytesOfText('a'), serializable: true }
   const caughtUp = async () => (await invoke('KV/Range', range, stale, learner)).count === 1
   while (!(await caughtUp())) await cluster.world.runUntil(() => false, 100)
   const refused = { code: 9, message: 'etcdserver: rpc not supported for learner' }
-  await t.rejects(invoke('KV/Range', range, { key: bytes('a') }, learner), refused)
-  await t.rejects(invoke('KV/Put', [kv.PutRequest, kv.PutResponse], { key: bytes('a') }, learner), refused)
+  await t.rejects(invoke('KV/Range', range, { key: bytesOfText('a') }, learner), refused)
+  await t.rejects(
+    invoke('KV/Put', [kv.PutRequest, kv.PutResponse], { key: bytesOfText('a') }, learner),
+    refused,
+  )
   await t.rejects(invoke('Maintenance/Defragment', [Empty, HeaderOnly], {}, learner), refused)
   t.match(await invoke('Maintenance/Status', [Empty, StatusResponse], {}, learner), { isLearner: true })
   t.equal(world.at(learner).stream('/etcdserverpb.Watch/Watch').status?.message, refused.message)
@@ -135,5 +138,5 @@ void t.test('a learner serves only serializable reads until it is promoted', asy
   })
   t.ok(promoted.members.every(({ isLearner }) => !isLearner))
   await cluster.world.runUntil(() => false, 1_000)
-  t.match(await invoke('KV/Range', range, { key: bytes('a') }, learner), { count: 1 })
+  t.match(await invoke('KV/Range', range, { key: bytesOfText('a') }, learner), { count: 1 })
 })

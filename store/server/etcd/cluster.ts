@@ -1,6 +1,6 @@
 /** The gRPC Cluster service. Source: etcd `v3rpc/member.go`. */
 import {
-  type Member,
+  type EtcdMember,
   MemberAddRequest,
   MemberAddResponse,
   MemberIdRequest,
@@ -11,12 +11,12 @@ import {
 import type { Written } from '../../../lib/platform/encoding/protobuf/message.ts'
 import type { MemberInfo, MembershipChange } from '../../members/member-info.ts'
 import { replacesKey } from '../../members/replace-call.ts'
-import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
+import { type CallHandler, type EtcdContext, type GrpcReply, unary } from './calls.ts'
 
 export function clusterMethods(context: EtcdContext): Readonly<Record<string, CallHandler>> {
   const { service } = context
   const header = () => context.replies.header(service.watches.hub.revision)
-  const sendMembers = (reply: Reply, members: readonly MemberInfo[]) =>
+  const sendMembers = (reply: GrpcReply, members: readonly MemberInfo[]) =>
     reply.send(MembersResponse.encode({ header: header(), members: members.map(toMember) }))
   return {
     MemberList: unary(context, (message, reply) => {
@@ -67,6 +67,6 @@ export function clusterMethods(context: EtcdContext): Readonly<Record<string, Ca
   }
 }
 
-function toMember({ id, name, peerUrls, clientUrls, isLearner }: MemberInfo): Written<typeof Member> {
+function toMember({ id, name, peerUrls, clientUrls, isLearner }: MemberInfo): Written<typeof EtcdMember> {
   return { id, name, peerUrls, clientUrls, isLearner }
 }

@@ -15,8 +15,8 @@ import {
 } from '../../etcd-protocol/concurrency.ts'
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
 import type { Read } from '../../../lib/platform/encoding/protobuf/message.ts'
-import { isTombstone, recordFields, recordKey, recordValue, toKeyValue } from '../../mvcc/record.ts'
-import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
+import { isTombstone, recordFields, recordKey, recordValue, decodeKeyValue } from '../../mvcc/record.ts'
+import { type CallHandler, type EtcdContext, type GrpcReply, unary } from './calls.ts'
 import { EtcdRefusal, unknownError } from './errors.ts'
 import { cleanUp, createRevisionOf, prefixOf, Recipe, sessionKey } from './recipe.ts'
 import { runRecipe } from './run-recipe.ts'
@@ -46,7 +46,7 @@ export function electionMethods(context: EtcdContext): Readonly<Record<string, C
         const { name } = LeaderRequest.decode(message)
         const { record, revision } = await new Recipe(context, reply).oldest(prefixOf(name))
         if (record === undefined) throw new EtcdRefusal(noLeaderYet)
-        return LeaderResponse.encode({ header: replies.header(revision), kv: toKeyValue(record) })
+        return LeaderResponse.encode({ header: replies.header(revision), kv: decodeKeyValue(record) })
       }),
     ),
     Observe: unary(context, (message, reply) =>
@@ -85,7 +85,7 @@ async function resign(recipe: Recipe, { key, rev }: Pick<Key, 'key' | 'rev'>): P
   return revision
 }
 
-async function campaign(context: EtcdContext, message: Uint8Array, reply: Reply): Promise<Uint8Array> {
+async function campaign(context: EtcdContext, message: Uint8Array, reply: GrpcReply): Promise<Uint8Array> {
   const { name, value, lease: given } = CampaignRequest.decode(message)
   const recipe = new Recipe(context, reply)
   const lease = await recipe.session(given)
@@ -112,12 +112,12 @@ async function campaign(context: EtcdContext, message: Uint8Array, reply: Reply)
 }
 
 /** Streams the current leader and its proclamations. Short-lived leaders may be skipped. */
-async function observe(context: EtcdContext, name: Uint8Array, reply: Reply): Promise<undefined> {
+async function observe(context: EtcdContext, name: Uint8Array, reply: GrpcReply): Promise<undefined> {
   const { call } = reply
   const recipe = new Recipe(context, reply)
   const prefix = prefixOf(name)
   const report = (record: Uint8Array, revision: number) =>
-    call.send(LeaderResponse.encode({ header: context.replies.header(revision), kv: toKeyValue(record) }))
+    call.send(LeaderResponse.encode({ header: context.replies.header(revision), kv: decodeKeyValue(record) }))
   for (;;) {
     let { record, revision } = await recipe.oldest(prefix)
     if (record === undefined) {

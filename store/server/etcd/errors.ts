@@ -21,7 +21,7 @@ export function unknownError(text: string): GrpcStatus {
 }
 
 /** etcd's status for an error of the service. */
-export function statusOf(error: StoreError | NotLeader): GrpcStatus {
+export function grpcStatusOf(error: StoreError | NotLeader): GrpcStatus {
   switch (error.code) {
     case 'not-leader':
       return noLeader

@@ -1,7 +1,7 @@
 /** Calls a simulated member's gRPC handlers directly, without a network. */
 import { defined } from '../../../lib/platform/assert.ts'
 import type { GrpcHandler, GrpcServerCall, GrpcStatus } from '../../../lib/platform/grpc.ts'
-import type { Message } from '../../../lib/platform/encoding/protobuf/message.ts'
+import type { ProtobufMessage } from '../../../lib/platform/encoding/protobuf/message.ts'
 
 /** One call as its client sees it. */
 export class TestCall implements GrpcServerCall {
@@ -51,7 +51,7 @@ export interface CallWorld {
 }
 
 /** Makes calls and waits for their responses in virtual time. */
-export class EtcdCalls {
+export class EtcdTestCalls {
   readonly #world: CallWorld
 
   constructor(world: CallWorld) {
@@ -74,7 +74,7 @@ export class EtcdCalls {
   /** Returns the decoded response, or throws the status as an error. */
   async unary<Out, In, Out2, In2>(
     path: string,
-    messages: readonly [Message<Out, In>, Message<Out2, In2>],
+    messages: readonly [ProtobufMessage<Out, In>, ProtobufMessage<Out2, In2>],
     request: In,
   ): Promise<Out2> {
     const [requests, responses] = messages

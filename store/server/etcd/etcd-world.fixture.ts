@@ -3,10 +3,10 @@ import { defined } from '../../../lib/platform/assert.ts'
 import { ClusterFixture, type FixtureMember } from '../../cluster.fixture.ts'
 import * as kv from '../../etcd-protocol/kv.ts'
 import type { Written } from '../../../lib/platform/encoding/protobuf/message.ts'
-import { EtcdCalls, type TestCall } from './etcd-calls.fixture.ts'
+import { EtcdTestCalls, type TestCall } from './etcd-calls.fixture.ts'
 
-export const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
-export const text = (value: Uint8Array | undefined): string => new TextDecoder().decode(value)
+export const bytesOfText = (text: string): Uint8Array => new TextEncoder().encode(text)
+export const textOfBytes = (value: Uint8Array | undefined): string => new TextDecoder().decode(value)
 
 export class EtcdWorld {
   readonly cluster: ClusterFixture
@@ -23,8 +23,8 @@ export class EtcdWorld {
   }
 
   /** Returns a caller for the given member, by default the leader. */
-  at(member?: FixtureMember): EtcdCalls {
-    return new EtcdCalls({
+  at(member?: FixtureMember): EtcdTestCalls {
+    return new EtcdTestCalls({
       handle: () => defined((member ?? this.cluster.leader())?.member, 'running member').etcd,
       runUntil: (isDone) => this.cluster.world.runUntil(isDone, 60_000),
     })
@@ -32,14 +32,18 @@ export class EtcdWorld {
 
   put(key: string, value: string, more: Written<typeof kv.PutRequest> = {}) {
     return this.at().unary('/etcdserverpb.KV/Put', [kv.PutRequest, kv.PutResponse], {
-      key: bytes(key),
-      value: bytes(value),
+      key: bytesOfText(key),
+      value: bytesOfText(value),
       ...more,
     })
   }
 
-  range(request: Written<typeof kv.RangeRequest>, member?: FixtureMember) {
-    return this.at(member).unary('/etcdserverpb.KV/Range', [kv.RangeRequest, kv.RangeResponse], request)
+  range(request: Written<typeof kv.EtcdRangeRequest>, member?: FixtureMember) {
+    return this.at(member).unary(
+      '/etcdserverpb.KV/Range',
+      [kv.EtcdRangeRequest, kv.EtcdRangeResponse],
+      request,
+    )
   }
 
   deleteRange(request: Written<typeof kv.DeleteRangeRequest>) {
@@ -48,7 +52,7 @@ export class EtcdWorld {
   }
 
   txn(request: kv.WrittenTxnRequest) {
-    return this.at().unary('/etcdserverpb.KV/Txn', [kv.TxnRequest, kv.TxnResponse], request)
+    return this.at().unary('/etcdserverpb.KV/Txn', [kv.EtcdTxnRequest, kv.EtcdTxnResponse], request)
   }
 
   compact(revision: number): Promise<TestCall> {

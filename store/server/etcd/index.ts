@@ -17,7 +17,7 @@ import { leaseMethods } from './lease.ts'
 import { lockMethods } from './lock.ts'
 import { maintenanceMethods } from './maintenance.ts'
 import { Replies } from './replies.ts'
-import { watchStream } from './watch-session.ts'
+import { watchHandler } from './watch-session.ts'
 
 export interface EtcdApiParts {
   readonly clock: Clock
@@ -80,7 +80,7 @@ const learnerMethods: ReadonlySet<string> = new Set([
 function servicesOf(context: EtcdContext): Readonly<Record<string, Readonly<Record<string, CallHandler>>>> {
   return {
     'etcdserverpb.KV': kvMethods(context),
-    'etcdserverpb.Watch': { Watch: watchStream(context) },
+    'etcdserverpb.Watch': { Watch: watchHandler(context) },
     'etcdserverpb.Lease': leaseMethods(context),
     'etcdserverpb.Cluster': clusterMethods(context),
     'etcdserverpb.Maintenance': maintenanceMethods(context),

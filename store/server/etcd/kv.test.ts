@@ -2,7 +2,7 @@ import t from 'tap'
 import * as kv from '../../etcd-protocol/kv.ts'
 import { requestBytesLargest } from '../config.ts'
 import type { StoreMemberConfig } from '../config.ts'
-import { bytes, EtcdWorld, text } from './etcd-world.fixture.ts'
+import { bytesOfText, EtcdWorld, textOfBytes } from './etcd-world.fixture.ts'
 
 async function start(seed: bigint, config: Partial<StoreMemberConfig> = {}) {
   const world = new EtcdWorld({ seed, members: 1, config })
@@ -10,9 +10,9 @@ async function start(seed: bigint, config: Partial<StoreMemberConfig> = {}) {
   return world
 }
 
-const b = bytes
+const b = bytesOfText
 const keys = (response: { readonly kvs: readonly { readonly key: Uint8Array }[] }) =>
-  response.kvs.map(({ key }) => text(key))
+  response.kvs.map(({ key }) => textOfBytes(key))
 
 void t.test('put, get and delete return the same revisions, versions and headers as etcd', async (t) => {
   const world = await start(1n)
@@ -23,14 +23,14 @@ void t.test('put, get and delete return the same revisions, versions and headers
   t.equal(put.header?.memberId, world.cluster.leader()?.member?.id)
   const again = await world.put('a', '2', { prevKv: true })
   t.match(again, { header: { revision: 3 }, prevKv: { createRevision: 2, modRevision: 2, version: 1 } })
-  t.equal(text(again.prevKv?.value), '1')
+  t.equal(textOfBytes(again.prevKv?.value), '1')
   const got = await world.range({ key: b('a') })
   t.match(got, { header: { revision: 3 }, count: 1, more: false })
   t.match(got.kvs, [{ createRevision: 2, modRevision: 3, version: 2, lease: '0000000000000000' }])
-  t.equal(text(got.kvs[0]?.value), '2')
+  t.equal(textOfBytes(got.kvs[0]?.value), '2')
   const gone = await world.deleteRange({ key: b('a'), rangeEnd: b('b'), prevKv: true })
   t.match(gone, { header: { revision: 4 }, deleted: 1 })
-  t.equal(text(gone.prevKvs[0]?.value), '2')
+  t.equal(textOfBytes(gone.prevKvs[0]?.value), '2')
   t.match(await world.deleteRange({ key: b('a') }), { header: { revision: 4 }, deleted: 0 })
 })
 
@@ -67,14 +67,14 @@ void t.test('a large range is returned in one response although it is read in pa
   t.match(await world.range({ ...all, limit: 1500 }), { count: 2560, more: true, kvs: { length: 1500 } })
   const call = await world
     .at()
-    .raw('/etcdserverpb.KV/RangeStream', kv.RangeRequest.encode({ ...all, limit: 2000 }))
+    .raw('/etcdserverpb.KV/RangeStream', kv.EtcdRangeRequest.encode({ ...all, limit: 2000 }))
   t.equal(call.status?.code, 0)
   const pieces = call.sent.map((piece) => kv.RangeStreamResponse.decode(piece).rangeResponse)
   t.ok(pieces.length > 1)
   t.equal(pieces.flatMap((piece) => piece?.kvs ?? []).length, 2000)
   t.ok(pieces.slice(0, -1).every((piece) => piece?.header === undefined && piece?.count === 0))
   t.match(pieces[pieces.length - 1], { header: { revision: 21 }, more: true, count: 2560 })
-  const sorted = kv.RangeRequest.encode({ ...all, sortOrder: 'DESCEND' })
+  const sorted = kv.EtcdRangeRequest.encode({ ...all, sortOrder: 'DESCEND' })
   t.equal((await world.at().raw('/etcdserverpb.KV/RangeStream', sorted)).status?.code, 12)
 })
 
@@ -196,7 +196,7 @@ void t.test("errors have etcd's codes and texts", async (t) => {
     code: 11,
     message: 'etcdserver: mvcc: required revision is a future revision',
   })
-  const badSort = Buffer.concat([kv.RangeRequest.encode({ key: b('a') }), Buffer.from('2863', 'hex')])
+  const badSort = Buffer.concat([kv.EtcdRangeRequest.encode({ key: b('a') }), Buffer.from('2863', 'hex')])
   t.match((await world.at().raw('/etcdserverpb.KV/Range', badSort)).status, {
     code: 3,
     message: 'etcdserver: invalid sort option',
@@ -228,7 +228,7 @@ void t.test('a request outlives an election, however long elections take', async
     return call
   }
   const put = begin('Put', kv.PutRequest.encode({ key: b('a'), value: b('1') }))
-  const range = begin('Range', kv.RangeRequest.encode({ key: b('a') }))
+  const range = begin('Range', kv.EtcdRangeRequest.encode({ key: b('a') }))
   await world.cluster.world.runUntil(() => put.status !== undefined && range.status !== undefined, 60_000)
   t.match([put.status, range.status], [{ code: 0 }, { code: 0 }])
 })
@@ -247,11 +247,11 @@ void t.test('malformed messages and unknown methods and services are rejected as
   const world = await start(8n)
   const { status } = await world.at().raw('/etcdserverpb.KV/Put', Buffer.from('0a05', 'hex'))
   t.match(status, { code: 13, message: 'grpc: error unmarshalling request: unexpected EOF' })
-  t.match((await world.at().raw('/etcdserverpb.KV/Nope', bytes(''))).status, {
+  t.match((await world.at().raw('/etcdserverpb.KV/Nope', bytesOfText(''))).status, {
     code: 12,
     message: 'unknown method Nope for service etcdserverpb.KV',
   })
-  t.match((await world.at().raw('/other.Service/Do', bytes(''))).status, {
+  t.match((await world.at().raw('/other.Service/Do', bytesOfText(''))).status, {
     code: 12,
     message: 'unknown service other.Service',
   })
@@ -278,7 +278,7 @@ void t.test(
     t.match(refused.status, { code: 14, message: 'etcdserver: no leader' })
     const read = (...serializable: readonly boolean[]) => {
       const success = serializable.map((each) => ({ requestRange: { key: b('a'), serializable: each } }))
-      return world.at(follower).raw('/etcdserverpb.KV/Txn', kv.TxnRequest.encode({ success }))
+      return world.at(follower).raw('/etcdserverpb.KV/Txn', kv.EtcdTxnRequest.encode({ success }))
     }
     t.match(
       (await read(true, true)).status,

@@ -4,16 +4,16 @@
  */
 import { grpcCodes } from '../../../lib/platform/grpc.ts'
 import { complete, runSliced, type Sliced } from '../../../lib/platform/async/slices.ts'
-import { type Operation, StoreError, type TxnRequest } from '../../client/store-client.ts'
+import { type TxnOperation, StoreError, type TxnRequest } from '../../client/store-client.ts'
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
 import * as kv from '../../etcd-protocol/kv.ts'
 import { recordKey } from '../../mvcc/record.ts'
 import type { OperationOutcome } from '../../txn/txn.ts'
 import { NotLeader } from '../responder.ts'
 import type { RangeOutcome, ServiceRange } from '../key-values.ts'
-import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
-import { EtcdRefusal, notForLearner, statusOf } from './errors.ts'
-import { countOf, toDelete, toPut, toRange, toTxn } from './model.ts'
+import { type CallHandler, type EtcdContext, type GrpcReply, unary } from './calls.ts'
+import { EtcdRefusal, notForLearner, grpcStatusOf } from './errors.ts'
+import { clampCount, toDelete, toPut, fromEtcdRangeRequest, toTxn } from './model.ts'
 
 /** A range stream pauses while more than this is unsent. */
 const streamHighWaterBytes = 1024 * 1024
@@ -48,7 +48,7 @@ export function kvMethods(context: EtcdContext): Readonly<Record<string, CallHan
     Txn: unary(context, (message, reply) => {
       const nestedMax =
         messagesPerOperation * Math.max(context.service.limits.txnOperationsMax, operationsLeast)
-      const request = toTxn(kv.TxnRequest.decode(message, nestedMax))
+      const request = toTxn(kv.EtcdTxnRequest.decode(message, nestedMax))
       reply.operations.kv.txn(
         request,
         reply.onResult((outcome) => sendSliced(context, reply, context.replies.txn(outcome))),
@@ -61,14 +61,14 @@ export function kvMethods(context: EtcdContext): Readonly<Record<string, CallHan
 
 /** Whether a transaction contains only serializable reads. Source: etcd txn.go `IsTxnSerializable`. */
 function isSerializable({ success, failure }: TxnRequest): boolean {
-  const mayBeStale = (each: Operation) => each.type === 'range' && each.serializable === true
+  const mayBeStale = (each: TxnOperation) => each.type === 'range' && each.serializable === true
   return success.length + failure.length > 0 && success.every(mayBeStale) && failure.every(mayBeStale)
 }
 
 /** Runs a put or a delete as a transaction of one operation, and replies with its result. */
 function writeOne(
-  reply: Reply,
-  operation: Operation,
+  reply: GrpcReply,
+  operation: TxnOperation,
   send: (result: OperationOutcome, revision: number) => void,
 ): void {
   const request: TxnRequest = { compare: [], success: [operation], failure: [] }
@@ -82,13 +82,15 @@ function writeOne(
   )
 }
 
-function sendSliced({ clock }: EtcdContext, reply: Reply, encoding: Sliced<Uint8Array>): void {
+function sendSliced({ clock }: EtcdContext, reply: GrpcReply, encoding: Sliced<Uint8Array>): void {
   runSliced(clock, encoding, (message) => reply.send(message))
 }
 
-function range(context: EtcdContext, message: Uint8Array, reply: Reply): void {
+function range(context: EtcdContext, message: Uint8Array, reply: GrpcReply): void {
   const { service, replies } = context
-  const request = Object.assign(toRange(kv.RangeRequest.decode(message)), { isCancelled: false })
+  const request = Object.assign(fromEtcdRangeRequest(kv.EtcdRangeRequest.decode(message)), {
+    isCancelled: false,
+  })
   if (!request.serializable && service.replica.isLearner) throw new EtcdRefusal(notForLearner)
   reply.call.onCancel = () => {
     request.isCancelled = true
@@ -99,9 +101,9 @@ function range(context: EtcdContext, message: Uint8Array, reply: Reply): void {
   )
 }
 
-function rangeStream(context: EtcdContext, message: Uint8Array, reply: Reply): void {
+function rangeStream(context: EtcdContext, message: Uint8Array, reply: GrpcReply): void {
   const { call, operations } = reply
-  const request = toRange(kv.RangeRequest.decode(message))
+  const request = fromEtcdRangeRequest(kv.EtcdRangeRequest.decode(message))
   const isPlain = request.sort === undefined && !request.minModRevision && !request.maxModRevision
   if (!isPlain || request.minCreateRevision || request.maxCreateRevision) {
     reply.refuse({
@@ -135,7 +137,7 @@ function rangeStream(context: EtcdContext, message: Uint8Array, reply: Reply): v
         call.send(complete(context.replies.streamed(records, whole)))
         if (whole) call.finish({ code: grpcCodes.ok, message: '' })
       },
-      fail: (error) => call.finish(statusOf(error)),
+      fail: (error) => call.finish(grpcStatusOf(error)),
     },
   )
 }
@@ -153,7 +155,7 @@ interface PageSink {
 }
 
 function readPages(
-  { clock, operations }: Pick<EtcdContext, 'clock'> & Pick<Reply, 'operations'>,
+  { clock, operations }: Pick<EtcdContext, 'clock'> & Pick<GrpcReply, 'operations'>,
   request: ServiceRange,
   sink: PageSink,
 ): void {
@@ -207,10 +209,10 @@ function pageAfter(
   }
 }
 
-function compact({ replies }: EtcdContext, message: Uint8Array, reply: Reply): void {
+function compact({ replies }: EtcdContext, message: Uint8Array, reply: GrpcReply): void {
   const { revision, physical } = kv.CompactionRequest.decode(message)
   reply.operations.compaction.compact(
-    { revision: countOf(revision), isPhysical: physical },
+    { revision: clampCount(revision), isPhysical: physical },
     reply.onResult((done) => reply.send(HeaderOnly.encode({ header: replies.header(done.revision) }))),
   )
 }

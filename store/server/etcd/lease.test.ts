@@ -1,7 +1,7 @@
 import t from 'tap'
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
 import * as lease from '../../etcd-protocol/lease.ts'
-import { bytes, EtcdWorld, text } from './etcd-world.fixture.ts'
+import { bytesOfText, EtcdWorld, textOfBytes } from './etcd-world.fixture.ts'
 
 const path = (method: string) => `/etcdserverpb.Lease/${method}`
 
@@ -47,13 +47,13 @@ void t.test(
     const reported = await leases.timeToLive(chosen.id)
     t.match(reported, { id: chosen.id, grantedTtl: 30 })
     t.ok(reported.ttl > 20 && reported.ttl <= 30)
-    t.same(reported.keys.map(text), ['a'])
-    t.match((await leases.world.range({ key: bytes('a') })).kvs, [{ lease: chosen.id }])
+    t.same(reported.keys.map(textOfBytes), ['a'])
+    t.match((await leases.world.range({ key: bytesOfText('a') })).kvs, [{ lease: chosen.id }])
     const messages = [HeaderOnly, lease.LeaseLeasesResponse] as const
     const all = await leases.world.at().unary(path('LeaseLeases'), messages, {})
     t.same(new Set(all.leases.map(({ id }) => id)), new Set([own.id, chosen.id]))
     t.match(await leases.revoke(chosen.id), { header: { revision: 3 } })
-    t.equal((await leases.world.range({ key: bytes('a') })).count, 0)
+    t.equal((await leases.world.range({ key: bytesOfText('a') })).count, 0)
     t.match(await leases.timeToLive(chosen.id), { ttl: -1, grantedTtl: 0, keys: [] })
     await t.rejects(leases.revoke(chosen.id), { code: 5, message: 'etcdserver: requested lease not found' })
   },
@@ -90,5 +90,5 @@ void t.test('a lease that is not renewed expires with its keys', async (t) => {
   const { id } = await leases.grant(2)
   await leases.world.put('a', '1', { lease: id })
   await leases.world.cluster.world.runUntil(() => false, 4_000)
-  t.match(await leases.world.range({ key: bytes('a') }), { count: 0, header: { revision: 3 } })
+  t.match(await leases.world.range({ key: bytesOfText('a') }), { count: 0, header: { revision: 3 } })
 })

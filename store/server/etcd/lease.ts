@@ -15,7 +15,7 @@ import {
 import { noId } from '../../../lib/platform/encoding/protobuf/field.ts'
 import { NotLeader } from '../responder.ts'
 import { type CallHandler, endIfUnread, type EtcdContext, unary, withCaller } from './calls.ts'
-import { noLeader, statusOf } from './errors.ts'
+import { noLeader, grpcStatusOf } from './errors.ts'
 
 /** Maximum number of pending renewals per stream. */
 const waitingMax = 10_000
@@ -90,13 +90,13 @@ function keepAlive(context: EtcdContext, call: GrpcServerCall): void {
   }
   const renew = (id: string, caller: Caller | undefined): void => {
     if (waiting >= waitingMax) {
-      end(statusOf(new StoreError('too-many-requests', `${waiting} renewals are in flight`)))
+      end(grpcStatusOf(new StoreError('too-many-requests', `${waiting} renewals are in flight`)))
       return
     }
     waiting += 1
     service.operationsFor(caller).leases.keepAlive(id, (lease) => {
       waiting -= 1
-      if (lease instanceof StoreError || lease instanceof NotLeader) end(statusOf(lease))
+      if (lease instanceof StoreError || lease instanceof NotLeader) end(grpcStatusOf(lease))
       else {
         const header = replies.header(lease.revision)
         call.send(LeaseKeepAliveResponse.encode({ header, id, ttl: lease.ttlSeconds }))

@@ -4,7 +4,7 @@
  */
 import { LockRequest, LockResponse, UnlockRequest } from '../../etcd-protocol/concurrency.ts'
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
-import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
+import { type CallHandler, type EtcdContext, type GrpcReply, unary } from './calls.ts'
 import { EtcdRefusal, unknownError } from './errors.ts'
 import { cleanUp, createRevisionOf, prefixOf, Recipe, sessionKey } from './recipe.ts'
 import { runRecipe } from './run-recipe.ts'
@@ -29,7 +29,7 @@ function remove(recipe: Recipe, key: Uint8Array) {
   return recipe.txn({ compare: [], success: [{ type: 'delete', key }], failure: [] })
 }
 
-async function lock(context: EtcdContext, message: Uint8Array, reply: Reply): Promise<Uint8Array> {
+async function lock(context: EtcdContext, message: Uint8Array, reply: GrpcReply): Promise<Uint8Array> {
   const request = LockRequest.decode(message)
   const recipe = new Recipe(context, reply)
   const lease = await recipe.session(request.lease)

@@ -2,13 +2,13 @@ import t from 'tap'
 import { Empty } from '../../etcd-protocol/header.ts'
 import { HealthCheckRequest, HealthCheckResponse, HealthListResponse } from '../../etcd-protocol/health.ts'
 import {
-  AlarmRequest,
+  EtcdAlarmRequest,
   AlarmResponse,
   DowngradeRequest,
   HashKvResponse,
   StatusResponse,
 } from '../../etcd-protocol/maintenance.ts'
-import { bytes, EtcdWorld } from './etcd-world.fixture.ts'
+import { bytesOfText, EtcdWorld } from './etcd-world.fixture.ts'
 
 const path = (method: string) => `/etcdserverpb.Maintenance/${method}`
 
@@ -23,7 +23,7 @@ void t.test('status reports versions, sizes, leader, indexes and alarms', async 
   t.ok(status.dbSize > 0 && status.dbSizeInUse > 0 && status.dbSizeQuota > 0)
   t.ok(status.raftIndex > 0 && status.raftAppliedIndex > 0 && status.raftTerm > 0)
   const memberId = '00000000000000ff'
-  const alarm = [AlarmRequest, AlarmResponse] as const
+  const alarm = [EtcdAlarmRequest, AlarmResponse] as const
   const raise = { action: 'ACTIVATE', memberId, alarm: 'NOSPACE' } as const
   const raised = await world.at().unary(path('Alarm'), alarm, raise)
   t.match(raised.alarms, [{ memberId, alarm: 'NOSPACE' }])
@@ -31,7 +31,7 @@ void t.test('status reports versions, sizes, leader, indexes and alarms', async 
   await world.at().until(() => follower?.member?.status().alarms?.length === 1)
   t.same((await invoke()).errors, ['memberID:255 alarm:NOSPACE '])
   await t.rejects(world.put('a', '2'), { code: 8, message: 'etcdserver: mvcc: database space exceeded' })
-  t.match(await world.deleteRange({ key: bytes('a') }), { deleted: 1 })
+  t.match(await world.deleteRange({ key: bytesOfText('a') }), { deleted: 1 })
   await world.at().unary(path('Alarm'), alarm, { ...raise, action: 'DEACTIVATE' })
   t.match(await world.put('a', '3'), { header: {} })
 })
@@ -81,6 +81,6 @@ void t.test('the health service reports SERVING and rejects unknown service name
   ])
   const watch = world.at().stream('/grpc.health.v1.Health/Watch')
   watch.onMessage(HealthCheckRequest.encode({ service: 'x' }))
-  t.match(HealthCheckResponse.decode(watch.sent[0] ?? bytes('')), { status: 'SERVICE_UNKNOWN' })
+  t.match(HealthCheckResponse.decode(watch.sent[0] ?? bytesOfText('')), { status: 'SERVICE_UNKNOWN' })
   t.equal(watch.status, undefined)
 })

@@ -6,7 +6,7 @@ import { crc32c } from '../../../lib/platform/encoding/crc32c.ts'
 import { StoreError } from '../../client/store-client.ts'
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
 import {
-  AlarmRequest,
+  EtcdAlarmRequest,
   AlarmResponse,
   DowngradeRequest,
   HashKvRequest,
@@ -17,9 +17,9 @@ import {
 } from '../../etcd-protocol/maintenance.ts'
 import { noId } from '../../../lib/platform/encoding/protobuf/field.ts'
 import { NotLeader } from '../responder.ts'
-import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
+import { type CallHandler, type EtcdContext, type GrpcReply, unary } from './calls.ts'
 import { badDowngradeVersion, invalidDowngradeTarget, noInflightDowngrade, notLeader } from './errors.ts'
-import { countOf } from './model.ts'
+import { clampCount } from './model.ts'
 import { sendSnapshot } from './snapshot.ts'
 import { clusterVersion, etcdVersion } from './version.ts'
 
@@ -38,7 +38,7 @@ export function maintenanceMethods(context: EtcdContext): Readonly<Record<string
   return {
     Status: unary(context, (_message, reply) => reply.send(status(context))),
     Alarm: unary(context, (message, reply) => {
-      const { action, memberId, alarm } = AlarmRequest.decode(message)
+      const { action, memberId, alarm } = EtcdAlarmRequest.decode(message)
       reply.operations.alarms.alarm(
         { action: actions[action], memberId, alarm: alarms[alarm] },
         reply.onResult((found) =>
@@ -63,7 +63,7 @@ export function maintenanceMethods(context: EtcdContext): Readonly<Record<string
     ),
     HashKV: unary(context, (message, reply) =>
       service.hashes.hashKv(
-        countOf(HashKvRequest.decode(message).revision),
+        clampCount(HashKvRequest.decode(message).revision),
         reply.onResult(({ hash, revision, compactRevision, hashRevision }) =>
           reply.send(
             HashKvResponse.encode({
@@ -112,7 +112,7 @@ function status({ service, replies }: EtcdContext): Uint8Array {
   })
 }
 
-function downgrade({ action, version }: ReturnType<typeof DowngradeRequest.decode>, reply: Reply): void {
+function downgrade({ action, version }: ReturnType<typeof DowngradeRequest.decode>, reply: GrpcReply): void {
   if (action === 'CANCEL') reply.refuse(noInflightDowngrade)
   else reply.refuse(/^\d+\.\d+(\.\d+)?$/.test(version) ? invalidDowngradeTarget : badDowngradeVersion)
 }

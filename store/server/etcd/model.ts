@@ -1,7 +1,7 @@
 /**
  * Converts KV protobuf requests to the store's types. This validates structure; the service enforces limits.
  */
-import type { Compare, Operation, RangeSort, TxnRequest } from '../../client/store-client.ts'
+import type { Compare, TxnOperation, RangeSort, TxnRequest } from '../../client/store-client.ts'
 import type * as kv from '../../etcd-protocol/kv.ts'
 import { noId } from '../../../lib/platform/encoding/protobuf/field.ts'
 import type { Read } from '../../../lib/platform/encoding/protobuf/message.ts'
@@ -10,7 +10,7 @@ import { EtcdRefusal, invalidSortOption, keyNotFound } from './errors.ts'
 const numberMax = Number.MAX_SAFE_INTEGER
 
 /** Clamps a revision or limit to [0, 2^53), where 0 means unset. */
-export function countOf(value: number): number {
+export function clampCount(value: number): number {
   return value > 0 ? Math.min(value, numberMax) : 0
 }
 
@@ -18,25 +18,25 @@ export function countOf(value: number): number {
  * A range that the store answers in one piece, alone or in a transaction. Built with a fixed shape because it
  * is on the hot path.
  */
-type WholeRange = Operation & { readonly type: 'range'; readonly isWhole: true }
+type WholeRange = TxnOperation & { readonly type: 'range'; readonly isWhole: true }
 
 /** @throws EtcdRefusal for an unknown sort order or target */
-export function toRange(request: Read<typeof kv.RangeRequest>): WholeRange {
+export function fromEtcdRangeRequest(request: Read<typeof kv.EtcdRangeRequest>): WholeRange {
   return {
     type: 'range',
     isWhole: true,
     key: request.key,
     rangeEnd: endOf(request.rangeEnd),
-    limit: countOf(request.limit),
-    revision: countOf(request.revision),
+    limit: clampCount(request.limit),
+    revision: clampCount(request.revision),
     keysOnly: request.keysOnly,
     countOnly: request.countOnly,
     serializable: request.serializable,
     sort: toSort(request),
-    minModRevision: countOf(request.minModRevision),
-    maxModRevision: countOf(request.maxModRevision),
-    minCreateRevision: countOf(request.minCreateRevision),
-    maxCreateRevision: countOf(request.maxCreateRevision),
+    minModRevision: clampCount(request.minModRevision),
+    maxModRevision: clampCount(request.maxModRevision),
+    minCreateRevision: clampCount(request.minCreateRevision),
+    maxCreateRevision: clampCount(request.maxCreateRevision),
   }
 }
 
@@ -47,13 +47,13 @@ function endOf(rangeEnd: Uint8Array): Uint8Array | undefined {
 const targets = { KEY: 'key', VERSION: 'version', CREATE: 'create', MOD: 'mod', VALUE: 'value' } as const
 
 /** As in etcd, a target other than the key with no order sorts ascending. */
-function toSort({ sortOrder, sortTarget }: Read<typeof kv.RangeRequest>): RangeSort | undefined {
+function toSort({ sortOrder, sortTarget }: Read<typeof kv.EtcdRangeRequest>): RangeSort | undefined {
   if (sortOrder === 'UNKNOWN' || sortTarget === 'UNKNOWN') throw new EtcdRefusal(invalidSortOption)
   if (sortTarget === 'KEY' && sortOrder !== 'DESCEND') return undefined
   return { order: sortOrder === 'DESCEND' ? 'descend' : 'ascend', target: targets[sortTarget] }
 }
 
-export function toPut(request: Read<typeof kv.PutRequest>): Operation {
+export function toPut(request: Read<typeof kv.PutRequest>): TxnOperation {
   return {
     type: 'put',
     key: request.key,
@@ -65,7 +65,7 @@ export function toPut(request: Read<typeof kv.PutRequest>): Operation {
   }
 }
 
-export function toDelete(request: Read<typeof kv.DeleteRangeRequest>): Operation {
+export function toDelete(request: Read<typeof kv.DeleteRangeRequest>): TxnOperation {
   return { type: 'delete', key: request.key, rangeEnd: endOf(request.rangeEnd), prevKv: request.prevKv }
 }
 
@@ -78,9 +78,9 @@ export function toTxn(request: kv.ReadTxnRequest): TxnRequest {
   }
 }
 
-function toOperation(operation: kv.ReadRequestOp): Operation {
+function toOperation(operation: kv.ReadRequestOp): TxnOperation {
   const { requestRange, requestPut, requestDeleteRange, requestTxn } = operation
-  if (requestRange) return toRange(requestRange)
+  if (requestRange) return fromEtcdRangeRequest(requestRange)
   if (requestPut) return toPut(requestPut)
   if (requestDeleteRange) return toDelete(requestDeleteRange)
   if (requestTxn) return { type: 'txn', request: toTxn(requestTxn) }
@@ -90,7 +90,7 @@ function toOperation(operation: kv.ReadRequestOp): Operation {
 
 const operators = { EQUAL: '=', NOT_EQUAL: '!=', GREATER: '>', LESS: '<', UNKNOWN: '!=' } as const
 
-function toCompare(compare: Read<typeof kv.Compare>): Compare {
+function toCompare(compare: Read<typeof kv.EtcdCompare>): Compare {
   const { key, target } = compare
   const rangeEnd = endOf(compare.rangeEnd)
   const operator = operators[compare.result]

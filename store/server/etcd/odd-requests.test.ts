@@ -5,11 +5,11 @@ import * as cluster from '../../etcd-protocol/cluster.ts'
 import * as kv from '../../etcd-protocol/kv.ts'
 import * as lease from '../../etcd-protocol/lease.ts'
 import * as maintenance from '../../etcd-protocol/maintenance.ts'
-import { bytes, EtcdWorld } from './etcd-world.fixture.ts'
+import { bytesOfText, EtcdWorld } from './etcd-world.fixture.ts'
 
 const noId = '0000000000000000'
 const highId = 'ffffffffffffffff'
-const key = bytes('a')
+const key = bytesOfText('a')
 const far = 2 ** 62
 const varint = (tag: number, ...rest: readonly number[]) => new Uint8Array([tag << 3, ...rest])
 const minusOne = [255, 255, 255, 255, 255, 255, 255, 255, 255, 1]
@@ -28,7 +28,7 @@ const requests: readonly (readonly [method: string, request: Uint8Array])[] = [
   ['KV/Compact', kv.CompactionRequest.encode({ revision: far })],
   ['KV/Put', kv.PutRequest.encode({ key, lease: highId })],
   ['KV/Range', new Uint8Array([10, 1, 97, 24, ...minusOne, 32, ...minusOne])],
-  ['KV/DeleteRange', kv.DeleteRangeRequest.encode({ key, rangeEnd: bytes('\0') })],
+  ['KV/DeleteRange', kv.DeleteRangeRequest.encode({ key, rangeEnd: bytesOfText('\0') })],
   ['Maintenance/Alarm', new Uint8Array([8, 1, 24, 0])],
   ['Maintenance/Alarm', new Uint8Array([8, 1, 16, ...minusOne, 24, 0])],
   ['Maintenance/Alarm', new Uint8Array([8, 2, 24, 0])],

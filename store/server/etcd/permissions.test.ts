@@ -5,11 +5,11 @@ import { CampaignRequest, LockRequest, LockResponse, UnlockRequest } from '../..
 import { Empty } from '../../etcd-protocol/header.ts'
 import * as kv from '../../etcd-protocol/kv.ts'
 import * as lease from '../../etcd-protocol/lease.ts'
-import { AlarmRequest } from '../../etcd-protocol/maintenance.ts'
-import { WatchRequest, WatchResponse } from '../../etcd-protocol/watch.ts'
-import { bytes, EtcdWorld } from './etcd-world.fixture.ts'
+import { EtcdAlarmRequest } from '../../etcd-protocol/maintenance.ts'
+import { EtcdWatchRequest, WatchResponse } from '../../etcd-protocol/watch.ts'
+import { bytesOfText, EtcdWorld } from './etcd-world.fixture.ts'
 
-const b = bytes
+const b = bytesOfText
 const id = '00000000000000aa'
 const denied = { code: 7, message: 'etcdserver: permission denied' }
 const userEmpty = { code: 3, message: 'etcdserver: user name is empty' }
@@ -47,7 +47,8 @@ async function start(seed: bigint, members = 1) {
   return { world, call, tokenOf, joe: await tokenOf('joe', 'j'), root: await tokenOf('root', 'r') }
 }
 
-const range = (key: string, rangeEnd = '') => kv.RangeRequest.encode({ key: b(key), rangeEnd: b(rangeEnd) })
+const range = (key: string, rangeEnd = '') =>
+  kv.EtcdRangeRequest.encode({ key: b(key), rangeEnd: b(rangeEnd) })
 const put = (key: string, more = {}) => kv.PutRequest.encode({ key: b(key), value: b('v'), ...more })
 
 void t.test('keys: each RPC requires permission on its keys and rejects anonymous callers', async (t) => {
@@ -63,9 +64,9 @@ void t.test('keys: each RPC requires permission on its keys and rejects anonymou
     ['RangeStream', range('b', '\0'), denied],
     ['DeleteRange', kv.DeleteRangeRequest.encode({ key: b('a') }), valid],
     ['DeleteRange', kv.DeleteRangeRequest.encode({ key: b('a'), rangeEnd: b('\0') }), denied],
-    ['Txn', kv.TxnRequest.encode({ success: [{ requestTxn: inner }] }), denied],
-    ['Txn', kv.TxnRequest.encode({ success: [{ requestRange: { key: b('c') } }] }), denied],
-    ['Txn', kv.TxnRequest.encode({ compare: [{ key: b('c'), target: 'VERSION', version: 0 }] }), denied],
+    ['Txn', kv.EtcdTxnRequest.encode({ success: [{ requestTxn: inner }] }), denied],
+    ['Txn', kv.EtcdTxnRequest.encode({ success: [{ requestRange: { key: b('c') } }] }), denied],
+    ['Txn', kv.EtcdTxnRequest.encode({ compare: [{ key: b('c'), target: 'VERSION', version: 0 }] }), denied],
     ['Compact', kv.CompactionRequest.encode({ revision: 2 }), denied],
   ] as const
   for (const [method, message, expected] of cases) {
@@ -111,7 +112,7 @@ void t.test(
 
 void t.test('maintenance and cluster: root is required, except for methods open to all users', async (t) => {
   const { call, joe, root } = await start(3n)
-  const raise = AlarmRequest.encode({ action: 'ACTIVATE', alarm: 'NOSPACE' })
+  const raise = EtcdAlarmRequest.encode({ action: 'ACTIVATE', alarm: 'NOSPACE' })
   const none = Empty.encode({})
   const roots = ['Snapshot', 'Hash', 'HashKV', 'Defragment', 'MoveLeader', 'Downgrade'].map(
     (method) => `Maintenance/${method}`,
@@ -126,8 +127,11 @@ void t.test('maintenance and cluster: root is required, except for methods open 
   t.match(await call('etcdserverpb.Maintenance/HashKV', none, root), valid)
   t.match(await call('etcdserverpb.Cluster/MemberList', none), userEmpty)
   t.match(await call('etcdserverpb.Cluster/MemberList', none, joe), valid)
-  t.match(await call('etcdserverpb.Maintenance/Alarm', AlarmRequest.encode({ action: 'GET' }), joe), valid)
-  t.match(await call('etcdserverpb.Maintenance/Alarm', AlarmRequest.encode({ action: 'GET' })), userEmpty)
+  t.match(
+    await call('etcdserverpb.Maintenance/Alarm', EtcdAlarmRequest.encode({ action: 'GET' }), joe),
+    valid,
+  )
+  t.match(await call('etcdserverpb.Maintenance/Alarm', EtcdAlarmRequest.encode({ action: 'GET' })), userEmpty)
   t.match(await call('etcdserverpb.Maintenance/Status', none), userEmpty)
   t.match(await call('etcdserverpb.Maintenance/Status', none, joe), valid)
   t.match(await call('etcdserverpb.Maintenance/Alarm', raise, root), valid)
@@ -171,7 +175,7 @@ void t.test(
     const { world, joe } = await start(5n)
     const watch = async (key: string, rangeEnd: string, token?: string) => {
       const call = world.at().stream('/etcdserverpb.Watch/Watch', token === undefined ? {} : { token })
-      call.onMessage(WatchRequest.encode({ createRequest: { key: b(key), rangeEnd: b(rangeEnd) } }))
+      call.onMessage(EtcdWatchRequest.encode({ createRequest: { key: b(key), rangeEnd: b(rangeEnd) } }))
       await world.cluster.world.runUntil(() => call.sent.length > 0, 5_000)
       const { canceled, cancelReason } = WatchResponse.decode(call.sent[0] ?? b(''))
       return canceled ? cancelReason : 'created'
@@ -213,13 +217,13 @@ void t.test('a put canceled while waiting for its token is not applied', async (
   simulated.network.links.healAll()
   await simulated.run(5000)
   const { sent } = await world.at().raw('/etcdserverpb.KV/Range', range('a'), { token })
-  t.match(kv.RangeResponse.decode(sent[0] ?? b('')), { count: 0 })
+  t.match(kv.EtcdRangeResponse.decode(sent[0] ?? b('')), { count: 0 })
 })
 
 void t.test('a user may run a read-only transaction that is long enough to go through the log', async (t) => {
   const { call, root } = await start(9n)
   for (let key = 0; key < 9; key += 1)
     await call('etcdserverpb.KV/Put', put(`k${key}`, { value: new Uint8Array(1024 * 1024) }), root)
-  const read = kv.TxnRequest.encode({ success: [{ requestRange: { key: b('k'), rangeEnd: b('l') } }] })
+  const read = kv.EtcdTxnRequest.encode({ success: [{ requestRange: { key: b('k'), rangeEnd: b('l') } }] })
   t.match(await call('etcdserverpb.KV/Txn', read, root), valid)
 })

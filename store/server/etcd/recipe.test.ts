@@ -2,17 +2,17 @@ import t from 'tap'
 import * as table from '../../etcd-protocol/concurrency.ts'
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
 import { LeaseGrantRequest, LeaseGrantResponse } from '../../etcd-protocol/lease.ts'
-import type { Message } from '../../../lib/platform/encoding/protobuf/message.ts'
-import { bytes, EtcdWorld, text } from './etcd-world.fixture.ts'
+import type { ProtobufMessage } from '../../../lib/platform/encoding/protobuf/message.ts'
+import { bytesOfText, EtcdWorld, textOfBytes } from './etcd-world.fixture.ts'
 
-const b = bytes
+const b = bytesOfText
 
 async function start(seed: bigint) {
   const world = new EtcdWorld({ seed, members: 1 })
   await world.start()
   const call = <Out, In, Out2, In2>(
     path: string,
-    messages: readonly [Message<Out, In>, Message<Out2, In2>],
+    messages: readonly [ProtobufMessage<Out, In>, ProtobufMessage<Out2, In2>],
     request: In,
   ) => world.at().unary(path, messages, request)
   return {
@@ -43,7 +43,7 @@ void t.test('a lock has one holder and passes to waiters in FIFO order', async (
   await world.cluster.world.runUntil(() => false, 1_000)
   t.equal(second.status, undefined)
   const { key } = table.LockResponse.decode(first.sent[0] ?? b(''))
-  t.match(text(key), /^l\/[0-9a-f]+$/)
+  t.match(textOfBytes(key), /^l\/[0-9a-f]+$/)
   await call('/v3lockpb.Lock/Unlock', [table.UnlockRequest, HeaderOnly], { key })
   await world.at().until(() => second.status !== undefined)
   t.equal(second.status?.code, 0)
@@ -64,8 +64,8 @@ void t.test('a canceled waiter leaves no key, and a holder can reacquire its loc
   const again = lock(holder)
   await world.at().until(() => again.status !== undefined)
   t.same(
-    again.sent.map((message) => text(table.LockResponse.decode(message).key)),
-    [text(table.LockResponse.decode(first.sent[0] ?? b('')).key)],
+    again.sent.map((message) => textOfBytes(table.LockResponse.decode(message).key)),
+    [textOfBytes(table.LockResponse.decode(first.sent[0] ?? b('')).key)],
   )
   const waiter = lock(await grant(60))
   await world.cluster.world.runUntil(() => false, 500)
@@ -126,15 +126,15 @@ void t.test(
     const observer = world.at().stream('/v3electionpb.Election/Observe')
     observer.onMessage(table.LeaderRequest.encode({ name: b('e') }))
     const observed = () =>
-      observer.sent.map((message) => text(table.LeaderResponse.decode(message).kv?.value))
+      observer.sent.map((message) => textOfBytes(table.LeaderResponse.decode(message).kv?.value))
     const one = campaign(await grant(60), 'one')
     await world.at().until(() => one.status !== undefined)
     const two = campaign(await grant(60), 'two')
     await world.cluster.world.runUntil(() => false, 500)
     t.equal(two.status, undefined)
-    t.equal(text((await invoke()).kv?.value), 'one')
+    t.equal(textOfBytes((await invoke()).kv?.value), 'one')
     const { leader } = table.CampaignResponse.decode(one.sent[0] ?? b(''))
-    t.equal(text(leader?.name), 'e')
+    t.equal(textOfBytes(leader?.name), 'e')
     const proclaim = [table.ProclaimRequest, HeaderOnly] as const
     await call('/v3electionpb.Election/Proclaim', proclaim, { leader, value: b('one says') })
     await world.at().until(() => observed().includes('one says'))

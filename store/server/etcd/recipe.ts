@@ -20,7 +20,7 @@ import type { Credentials } from '../auth.ts'
 import type { ClientOperations } from '../authorized-operations.ts'
 import type { RangeOutcome, ServiceRange } from '../key-values.ts'
 import type { StoreService } from '../service.ts'
-import { credentialsOf, type EtcdContext, type Reply } from './calls.ts'
+import { credentialsOf, type EtcdContext, type GrpcReply } from './calls.ts'
 
 /** The TTL of the lease created for a request that has none. */
 const sessionTtlSeconds = 60
@@ -44,7 +44,7 @@ export class Recipe {
   #isGone = false
   #onGone: () => void = () => {}
 
-  constructor({ service }: EtcdContext, { call }: Pick<Reply, 'call'>) {
+  constructor({ service }: EtcdContext, { call }: Pick<GrpcReply, 'call'>) {
     this.#service = service
     this.#credentials = credentialsOf(call)
     call.onCancel = () => {

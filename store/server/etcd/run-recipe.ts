@@ -1,10 +1,10 @@
 /** Adapts an asynchronous lock or election recipe to a gRPC call. */
 import { grpcCodes } from '../../../lib/platform/grpc.ts'
-import { type Reply, statusOfThrown } from './calls.ts'
+import { type GrpcReply, statusOfThrown } from './calls.ts'
 import { CallGone } from './recipe.ts'
 
 /** Sends the recipe's result as the response, or its error as the call's status. */
-export function runRecipe(reply: Reply, recipe: () => Promise<Uint8Array | undefined>): void {
+export function runRecipe(reply: GrpcReply, recipe: () => Promise<Uint8Array | undefined>): void {
   const run = async () => {
     try {
       const message = await recipe()

@@ -4,11 +4,11 @@ import { defined } from '../../../lib/platform/assert.ts'
 import type { Disk } from '../../../lib/platform/disk.ts'
 import { FilesError } from '../../../lib/platform/files.ts'
 import { Empty } from '../../etcd-protocol/header.ts'
-import { KeyValue } from '../../etcd-protocol/kv.ts'
+import { EtcdKeyValue } from '../../etcd-protocol/kv.ts'
 import { SnapshotResponse } from '../../etcd-protocol/maintenance.ts'
 import { BoltReader } from '../../snapshot-file/bolt-reader.ts'
 import type { TestCall } from './etcd-calls.fixture.ts'
-import { EtcdWorld, text } from './etcd-world.fixture.ts'
+import { EtcdWorld, textOfBytes } from './etcd-world.fixture.ts'
 
 const path = '/etcdserverpb.Maintenance/Snapshot'
 
@@ -25,7 +25,9 @@ function keysOf(call: TestCall): { readonly keys: readonly string[]; readonly da
   const data = new Uint8Array(Buffer.concat(blobs.slice(0, -1)))
   const sent = Buffer.from(blobs.at(-1) ?? [])
   t.equal(sent.toString('hex'), createHash('sha256').update(data).digest('hex'))
-  const keys = [...readerOf(data).bucket('key')].map(({ value }) => text(KeyValue.decode(value).key))
+  const keys = [...readerOf(data).bucket('key')].map(({ value }) =>
+    textOfBytes(EtcdKeyValue.decode(value).key),
+  )
   return { keys, data }
 }
 
@@ -42,7 +44,7 @@ void t.test(
     const [first, ...more] = call.sent.map((message) => SnapshotResponse.decode(message))
     t.equal(first?.header, undefined)
     const meta = [...readerOf(data).bucket('meta')]
-    t.equal(text(meta.find(({ key }) => text(key) === 'storageVersion')?.value), '3.6.0')
+    t.equal(textOfBytes(meta.find(({ key }) => textOfBytes(key) === 'storageVersion')?.value), '3.6.0')
     t.equal(first?.blob.length, 32 * 1024)
     t.equal(first?.remainingBytes, data.length - 32 * 1024)
     t.equal(more.at(-1)?.remainingBytes, 0)

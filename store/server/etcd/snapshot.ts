@@ -9,7 +9,7 @@ import { StoreError } from '../../client/store-client.ts'
 import { SnapshotResponse } from '../../etcd-protocol/maintenance.ts'
 import { type SnapshotFile, trailerBytes } from '../../snapshot-file/snapshot-writer.ts'
 import type { EtcdContext } from './calls.ts'
-import { statusOf } from './errors.ts'
+import { grpcStatusOf } from './errors.ts'
 import { clusterVersion } from './version.ts'
 
 const chunkBytes = 32 * 1024
@@ -25,7 +25,7 @@ const unreadMs = 60_000
 export function sendSnapshot(context: EtcdContext, call: GrpcServerCall): void {
   const held = context.service.snapshots.open((result) => {
     if (result instanceof StoreError) {
-      call.finish(statusOf(result))
+      call.finish(grpcStatusOf(result))
       return
     }
     const sending = new SnapshotSender(context, call, result)
@@ -112,7 +112,7 @@ class SnapshotSender {
 }
 
 function statusOfFailure(error: unknown): GrpcStatus {
-  if (error instanceof StoreError) return statusOf(error)
+  if (error instanceof StoreError) return grpcStatusOf(error)
   const message = `etcdserver: reading the snapshot failed: ${messageOf(error)}`
   return { code: grpcCodes.internal, message }
 }

@@ -1,10 +1,10 @@
 import t from 'tap'
 import type { Written } from '../../../lib/platform/encoding/protobuf/message.ts'
-import { WatchRequest, WatchResponse } from '../../etcd-protocol/watch.ts'
+import { EtcdWatchRequest, WatchResponse } from '../../etcd-protocol/watch.ts'
 import type { TestCall } from './etcd-calls.fixture.ts'
-import { bytes, EtcdWorld, text } from './etcd-world.fixture.ts'
+import { bytesOfText, EtcdWorld, textOfBytes } from './etcd-world.fixture.ts'
 
-const b = bytes
+const b = bytesOfText
 const all = 'ffffffffffffffff'
 const hex = (id: number) => id.toString(16).padStart(16, '0')
 
@@ -18,8 +18,8 @@ class Stream {
     this.call = world.at().stream('/etcdserverpb.Watch/Watch', metadata)
   }
 
-  invoke(request: Written<typeof WatchRequest>): void {
-    this.call.onMessage(WatchRequest.encode(request))
+  invoke(request: Written<typeof EtcdWatchRequest>): void {
+    this.call.onMessage(EtcdWatchRequest.encode(request))
   }
 
   get seen() {
@@ -28,7 +28,7 @@ class Stream {
 
   get events() {
     return this.seen.flatMap(({ events }) =>
-      events.map(({ type, kv }) => `${type} ${text(kv?.key)} ${kv?.modRevision}`),
+      events.map(({ type, kv }) => `${type} ${textOfBytes(kv?.key)} ${kv?.modRevision}`),
     )
   }
 
@@ -281,7 +281,7 @@ void t.test(
     for (let id = 0; id < 6; id += 1) {
       const events = of(id).flatMap((response) => response.events)
       t.same(
-        events.map(({ kv, prevKv }) => [text(kv?.value), prevKv && text(prevKv.value)]),
+        events.map(({ kv, prevKv }) => [textOfBytes(kv?.value), prevKv && textOfBytes(prevKv.value)]),
         [
           ['2', id % 2 === 1 ? '1' : undefined],
           ['3', id % 2 === 1 ? '2' : undefined],
@@ -319,7 +319,7 @@ void t.test('losing the leader ends a require-leader stream, while other streams
   if (!follower || !other) throw new Error('no followers')
   await world.put('a', '1')
   const at = world.at(follower)
-  const invoke = WatchRequest.encode({ createRequest: { key: b('a'), startRevision: 2 } })
+  const invoke = EtcdWatchRequest.encode({ createRequest: { key: b('a'), startRevision: 2 } })
   const strict = at.stream('/etcdserverpb.Watch/Watch', { hasleader: 'true' })
   const waiting = at.stream('/etcdserverpb.Watch/Watch')
   strict.onMessage(invoke)

@@ -13,11 +13,11 @@ import { StoreError } from '../../client/store-client.ts'
 import { noId } from '../../../lib/platform/encoding/protobuf/field.ts'
 import type { Read, Written } from '../../../lib/platform/encoding/protobuf/message.ts'
 import { tunable } from '../../../lib/platform/instrumentation/tunable.ts'
-import { type WatchCreateRequest, WatchRequest, WatchResponse } from '../../etcd-protocol/watch.ts'
+import { type WatchCreateRequest, EtcdWatchRequest, WatchResponse } from '../../etcd-protocol/watch.ts'
 import { toKeyRange } from '../../mvcc/key.ts'
-import type { OutgoingBatch, OutgoingEvent, Watcher, WatchOptions } from '../../watch/watch-hub.ts'
+import type { OutgoingBatch, OutgoingEvent, StoreWatcher, HubWatchOptions } from '../../watch/watch-hub.ts'
 import { endIfUnread, credentialsOf, type EtcdContext, statusOfThrown } from './calls.ts'
-import { compacted, noLeader, statusOf } from './errors.ts'
+import { compacted, noLeader, grpcStatusOf } from './errors.ts'
 import { sizeOfEvent } from './replies.ts'
 
 /** Watches pause while more than this is unsent. */
@@ -33,8 +33,8 @@ interface Entry {
   readonly id: string
   readonly wantsProgress: boolean
   readonly wantsFragments: boolean
-  readonly options: WatchOptions
-  watcher: Watcher
+  readonly options: HubWatchOptions
+  watcher: StoreWatcher
 }
 
 class WatchSession {
@@ -76,7 +76,7 @@ class WatchSession {
       return
     }
     try {
-      const { createRequest, cancelRequest, progressRequest } = WatchRequest.decode(message)
+      const { createRequest, cancelRequest, progressRequest } = EtcdWatchRequest.decode(message)
       if (createRequest) this.#authorize(createRequest)
       else if (cancelRequest) this.#cancel(cancelRequest.watchId)
       else if (progressRequest) this.#progress()
@@ -109,7 +109,7 @@ class WatchSession {
       if (this.#isEnded) return
       const refusal = caller instanceof StoreError ? caller : auth.readRefusal(keysOf(request), caller)
       if (refusal === undefined) this.#create(request)
-      else this.#refuse(goError(statusOf(refusal)))
+      else this.#refuse(goError(grpcStatusOf(refusal)))
     })
   }
 
@@ -128,7 +128,7 @@ class WatchSession {
       return
     }
     const id = request.watchId === noId ? this.#newId() : request.watchId
-    const options: WatchOptions = {
+    const options: HubWatchOptions = {
       range,
       startRevision: request.startRevision === 0 ? revision + 1 : request.startRevision,
       wantsPrevious: request.prevKv,
@@ -168,7 +168,7 @@ class WatchSession {
     this.#entries.set(requested.id, { ...requested, watcher })
   }
 
-  #watcher(id: string, options: WatchOptions): Watcher {
+  #watcher(id: string, options: HubWatchOptions): StoreWatcher {
     return this.#context.service.watches.hub.add(options, {
       isReady: () => this.#unsent.length === 0 && this.#call.bufferedBytes() < highWaterBytes,
       deliver: (batch) => this.#deliver(id, batch),
@@ -211,14 +211,14 @@ class WatchSession {
     if (error.code === 'closed') {
       // Use UNAVAILABLE so that clients resume on another member. CANCELED would end their watches.
       this.#end()
-      this.#call.finish(statusOf(error))
+      this.#call.finish(grpcStatusOf(error))
       return
     }
     if (error.code === 'compacted') {
       // As in etcd, the header has no revision and the compact revision is the only reason given.
       this.#send(0, { watchId: id, canceled: true, compactRevision: error.revision })
     } else {
-      const cancelReason = statusOf(error).message
+      const cancelReason = grpcStatusOf(error).message
       this.#send(this.#context.service.watches.hub.revision, { watchId: id, canceled: true, cancelReason })
     }
   }
@@ -283,7 +283,7 @@ function fragmentsOf(events: readonly OutgoingEvent[]): readonly (readonly Outgo
 }
 
 /** As in etcd, a client that half-closes the stream keeps receiving events. */
-export function watchStream(context: EtcdContext): (call: GrpcServerCall) => void {
+export function watchHandler(context: EtcdContext): (call: GrpcServerCall) => void {
   return (call) => {
     if (context.service.replica.isClosed)
       call.finish({ code: grpcCodes.unavailable, message: 'etcdserver: server stopped' })

@@ -3,12 +3,12 @@
  * plain numbers and flushed to the registry on each scrape.
  */
 import { grpcCodes, type GrpcObserver } from '../../../lib/platform/grpc.ts'
-import type { Counter, Labels, Metrics } from '../../../lib/platform/metrics.ts'
+import type { MetricCounter, MetricLabels, Metrics } from '../../../lib/platform/metrics.ts'
 import { type EtcdMethod, etcdMethods } from '../../etcd-protocol/methods.ts'
 import type { Clock } from '../../../lib/platform/clock.ts'
 
 interface Counts {
-  readonly labels: Labels
+  readonly labels: MetricLabels
   started: number
   received: number
   sent: number
@@ -78,7 +78,7 @@ export function createGrpcMetrics(metrics: Metrics, clock: Clock): GrpcObserver 
 
 /** Returns a function that flushes the counts to the registry and resets them. */
 function createFlusher(metrics: Metrics) {
-  const counter = (name: string, help: string, more: readonly string[] = []): Counter =>
+  const counter = (name: string, help: string, more: readonly string[] = []): MetricCounter =>
     metrics.counter({ name, help, labels: [...labels, ...more] })
   const started = counter('grpc_server_started_total', 'Total number of RPCs started on the server.')
   const handled = counter(
@@ -124,7 +124,7 @@ function createFlusher(metrics: Metrics) {
   }
 }
 
-function labelsOf(path: string): Labels {
+function labelsOf(path: string): MetricLabels {
   const [, grpc_service = '', grpc_method = ''] = path.split('/')
   return { grpc_service, grpc_method, grpc_type: types[etcdMethods.get(path)?.streams ?? 'none'] }
 }

@@ -1,7 +1,7 @@
 /** Counts native requests as the gRPC calls that they correspond to, so that etcd's alerts cover them. */
 import { type GrpcObserver, grpcCodes } from '../../../lib/platform/grpc.ts'
 import { StoreError } from '../../client/store-client.ts'
-import { statusOf } from '../etcd/errors.ts'
+import { grpcStatusOf } from '../etcd/errors.ts'
 import { NotLeader } from '../responder.ts'
 
 const methods: ReadonlyMap<unknown, string> = new Map([
@@ -15,11 +15,11 @@ const methods: ReadonlyMap<unknown, string> = new Map([
 ])
 
 /** Returns a function to call with the request's result. */
-export function countCall(observer: GrpcObserver, requestType: unknown): (result: unknown) => void {
+export function countNativeCall(observer: GrpcObserver, requestType: unknown): (result: unknown) => void {
   const path = methods.get(requestType) ?? ''
   const startedMs = observer.onStart(path) ?? undefined
   return (result) => {
     const isError = result instanceof StoreError || result instanceof NotLeader
-    observer.onEnd(path, isError ? statusOf(result).code : grpcCodes.ok, startedMs)
+    observer.onEnd(path, isError ? grpcStatusOf(result).code : grpcCodes.ok, startedMs)
   }
 }

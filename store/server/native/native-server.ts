@@ -1,6 +1,6 @@
 /** Accepts native protocol clients and notifies them of leader and membership changes. */
 import type { FrameConnection } from '../../../lib/platform/network.ts'
-import { Session, type SessionOptions } from './session.ts'
+import { NativeSession, type SessionOptions } from './session.ts'
 
 /** Connections beyond this limit are closed immediately. */
 const sessionsMax = 10_000
@@ -14,8 +14,8 @@ export interface NativeServer {
 }
 
 export function createNativeServer(options: Omit<SessionOptions, 'onEnd'>): NativeServer {
-  const sessions = new Set<Session>()
-  const onEnd = (session: Session): void => {
+  const sessions = new Set<NativeSession>()
+  const onEnd = (session: NativeSession): void => {
     sessions.delete(session)
   }
   options.service.replica.onClusterChange(() => {
@@ -24,7 +24,7 @@ export function createNativeServer(options: Omit<SessionOptions, 'onEnd'>): Nati
   return {
     accept: (connection) => {
       if (sessions.size >= sessionsMax) connection.close()
-      else sessions.add(new Session(connection, { ...options, onEnd }))
+      else sessions.add(new NativeSession(connection, { ...options, onEnd }))
     },
     announceSilence: (memberId) => {
       for (const session of sessions) session.sendSilence(memberId)

@@ -2,21 +2,26 @@ import t from 'tap'
 import type { FrameConnection } from '../../../lib/platform/network.ts'
 import { createPackr } from '../../../lib/platform/encoding/msgpack.ts'
 import { simIdentity } from '../../../lib/platform/sim/index.ts'
-import { bytes, ClusterFixture, putOf } from '../../cluster.fixture.ts'
-import { decodeMessages, encodeMessages, type Message, protocolVersion } from '../../native-protocol.ts'
+import { utf8Bytes, ClusterFixture, putTransaction } from '../../cluster.fixture.ts'
+import {
+  decodeNativeMessages,
+  encodeNativeMessages,
+  type NativeMessage,
+  nativeProtocolVersion,
+} from '../../native-protocol.ts'
 import { encodeTxn } from '../../txn/txn-codec.ts'
 
 /** A client that sends raw protocol frames. */
 class RawClient {
   readonly #cluster: ClusterFixture
   readonly #connection: FrameConnection
-  readonly received: Message[] = []
+  readonly received: NativeMessage[] = []
   closed: string | undefined
 
   private constructor(cluster: ClusterFixture, connection: FrameConnection) {
     this.#cluster = cluster
     this.#connection = connection
-    connection.onFrame = (frame) => this.received.push(...decodeMessages(frame))
+    connection.onFrame = (frame) => this.received.push(...decodeNativeMessages(frame))
     connection.onClose = (reason) => {
       this.closed = reason
     }
@@ -33,8 +38,8 @@ class RawClient {
     return cluster.settle(dialling.then((connection) => new RawClient(cluster, connection)))
   }
 
-  async send(...messages: Message[]): Promise<void> {
-    await this.raw(encodeMessages(messages))
+  async send(...messages: NativeMessage[]): Promise<void> {
+    await this.raw(encodeNativeMessages(messages))
   }
 
   async raw(frame: Uint8Array): Promise<void> {
@@ -43,12 +48,12 @@ class RawClient {
   }
 
   /** Returns the responses with the given type or request id. */
-  responses(to: string | number): readonly Message[] {
+  responses(to: string | number): readonly NativeMessage[] {
     return this.received.filter((message) => message[typeof to === 'string' ? 0 : 1] === to)
   }
 }
 
-const hello: Message = ['hello', protocolVersion]
+const hello: NativeMessage = ['hello', nativeProtocolVersion]
 
 async function started(): Promise<{ readonly cluster: ClusterFixture; readonly raw: RawClient }> {
   const cluster = new ClusterFixture({ seed: 1n, members: 1 })
@@ -70,10 +75,10 @@ void t.test(
   'a wrong protocol version or invalid msgpack gets an error and closes the connection',
   async (t) => {
     for (const frame of [
-      encodeMessages([['hello', 99]]),
-      encodeMessages([['range', 1]]),
-      bytes('GET / HTTP/1.1'),
-      encodeMessages([['hello', { toString: 1, valueOf: 1 }]]),
+      encodeNativeMessages([['hello', 99]]),
+      encodeNativeMessages([['range', 1]]),
+      utf8Bytes('GET / HTTP/1.1'),
+      encodeNativeMessages([['hello', { toString: 1, valueOf: 1 }]]),
     ]) {
       const { cluster, raw } = await started()
       await raw.raw(frame)
@@ -91,10 +96,13 @@ void t.test('an invalid request fails without closing the connection', async (t)
     ['fly', 1],
     ['range', 2, false, 'text', null, 0, 0],
     ['txn', 3, 'text'],
-    ['txn', 4, bytes('x')],
+    ['txn', 4, utf8Bytes('x')],
   )
-  await raw.send(['txn', 5, encodeTxn(putOf('k', 'x'.repeat(3_000_000)))], ['lease-revoke', 6, 'short'])
-  await raw.send(['watch', 7, bytes('k'), null, -1, false, false], ['ping', 8])
+  await raw.send(
+    ['txn', 5, encodeTxn(putTransaction('k', 'x'.repeat(3_000_000)))],
+    ['lease-revoke', 6, 'short'],
+  )
+  await raw.send(['watch', 7, utf8Bytes('k'), null, -1, false, false], ['ping', 8])
   const codes = [1, 2, 3, 4, 5, 6, 7].map(
     (id) => raw.responses('error').find((message) => message[1] === id)?.[2],
   )
@@ -114,22 +122,22 @@ void t.test('a frame beyond the limit ends the connection, not the member', asyn
   await raw.raw(new Uint8Array(5 * 1024 * 1024))
   await cluster.world.run(1000)
   t.ok(raw.closed !== undefined)
-  await cluster.settle(cluster.client().txn(putOf('a', '1')))
+  await cluster.settle(cluster.client().txn(putTransaction('a', '1')))
   t.same(cluster.world.violations, [])
 })
 
 void t.test('a watch can be canceled while starting, and duplicate ids are rejected', async (t) => {
   const { cluster, raw } = await started()
   await raw.send(hello)
-  const watch: Message = ['watch', 1, bytes('k'), null, 0, false, false]
+  const watch: NativeMessage = ['watch', 1, utf8Bytes('k'), null, 0, false, false]
   await raw.send(watch, watch, ['unwatch', 1])
   t.match(raw.responses('error'), [['error', 1, 'invalid-argument', /already exists/]])
-  await raw.send(['txn', 2, encodeTxn(putOf('k', '1'))])
+  await raw.send(['txn', 2, encodeTxn(putTransaction('k', '1'))])
   t.same([raw.responses('watched'), raw.responses('events')], [[], []])
   await raw.send(
-    ['watch', 3, bytes('k'), null, 2, false, false],
+    ['watch', 3, utf8Bytes('k'), null, 2, false, false],
     ['unwatch', 3],
-    ['txn', 4, encodeTxn(putOf('k', '2'))],
+    ['txn', 4, encodeTxn(putTransaction('k', '2'))],
   )
   t.same(
     raw.responses('events').filter((message) => message[2] === 3),
@@ -141,7 +149,10 @@ void t.test('a watch can be canceled while starting, and duplicate ids are rejec
 void t.test('responses to the requests of one frame share a frame', async (t) => {
   const { raw } = await started()
   await raw.send(hello)
-  const puts = Array.from({ length: 50 }, (_, i): Message => ['txn', i + 1, encodeTxn(putOf(`k${i}`, 'v'))])
+  const puts = Array.from(
+    { length: 50 },
+    (_, i): NativeMessage => ['txn', i + 1, encodeTxn(putTransaction(`k${i}`, 'v'))],
+  )
   await raw.send(...puts)
   t.same(
     raw.responses('txn').map((message) => message[2]),

@@ -12,12 +12,12 @@ import { StoreError } from '../../client/store-client.ts'
 import { toKeyRange } from '../../mvcc/key.ts'
 import {
   checkVersion,
-  decodeMessages,
-  encodeMessages,
+  decodeNativeMessages,
+  encodeNativeMessages,
   helloMessage,
   leaderMessage,
   type MemberHello,
-  type Message,
+  type NativeMessage,
   statusMessage,
   unwrapForwarded,
 } from '../../native-protocol.ts'
@@ -33,12 +33,12 @@ import {
 import type { OperationOutcome, TxnOutcome } from '../../txn/txn.ts'
 import { decodeTxn, parseRange } from '../../txn/txn-codec.ts'
 import { isReadOnly } from '../../txn/validate.ts'
-import type { OutgoingBatch, Watcher, WatchOptions } from '../../watch/watch-hub.ts'
+import type { OutgoingBatch, StoreWatcher, HubWatchOptions } from '../../watch/watch-hub.ts'
 import { NotLeader } from '../responder.ts'
 import type { ClientOperations } from '../authorized-operations.ts'
 import type { RangeOutcome } from '../key-values.ts'
 import type { StoreService } from '../service.ts'
-import { countCall } from './call-metrics.ts'
+import { countNativeCall } from './call-metrics.ts'
 
 /** Watches pause while more than this is unsent. */
 const watchHighWaterBytes = 1024 * 1024
@@ -51,7 +51,7 @@ export interface SessionOptions {
   readonly hello: MemberHello
   readonly clock: Clock
   readonly observer: GrpcObserver
-  readonly onEnd: (session: Session) => void
+  readonly onEnd: (session: NativeSession) => void
 }
 
 interface Call {
@@ -59,13 +59,13 @@ interface Call {
   readonly requestType: string
 }
 
-export class Session {
+export class NativeSession {
   readonly #connection: FrameConnection
   readonly #options: SessionOptions
-  readonly #watchers = new Map<number, Watcher>()
+  readonly #watchers = new Map<number, StoreWatcher>()
   /** Watches waiting for their start revision, and whether progress has been requested for them. */
   readonly #starting = new Map<number, { wantsProgress: boolean }>()
-  #outgoing: Message[] = []
+  #outgoing: NativeMessage[] = []
   #outgoingBytes = 0
   #hasHello = false
   #isEnded = false
@@ -109,14 +109,14 @@ export class Session {
     const bytes = this.#outgoingBytes
     this.#outgoing = []
     this.#outgoingBytes = 0
-    const frame = encodeMessages(messages, bytes)
+    const frame = encodeNativeMessages(messages, bytes)
     this.#options.observer.onSend('', frame.length)
     this.#connection.send(frame)
     if (this.#connection.bufferedBytes() > unreadBytesMax) this.#end()
   }
 
   /** Buffers a message. The first one of a turn schedules the flush. */
-  #send(message: Message, sizeBytes: number): void {
+  #send(message: NativeMessage, sizeBytes: number): void {
     if (this.#isEnded) return
     if (this.#outgoing.length === 0) this.#options.clock.setTimer(0, () => this.#flush())
     this.#outgoing.push(message)
@@ -126,7 +126,7 @@ export class Session {
   #readFrame(frame: Uint8Array): void {
     this.#options.observer.onReceive('', frame.length)
     try {
-      for (const message of decodeMessages(frame)) this.#readMessage(message)
+      for (const message of decodeNativeMessages(frame)) this.#readMessage(message)
     } catch (error) {
       // There is no request id to respond to, so send the reason and close the connection.
       if (!(error instanceof StoreError)) throw error
@@ -135,7 +135,7 @@ export class Session {
     }
   }
 
-  #readMessage(message: Message): void {
+  #readMessage(message: NativeMessage): void {
     if (!this.#hasHello) {
       checkVersion(message)
       this.#hasHello = true
@@ -154,13 +154,13 @@ export class Session {
   }
 
   /** A follower redirects writes to the leader, which saves a hop. It forwards only `pass-on` requests. */
-  #redirectOrExecute(id: number, message: Message): void {
+  #redirectOrExecute(id: number, message: NativeMessage): void {
     const { service } = this.#options
     if (service.replica.isLeader || !isWrite(message)) this.#execute(id, message)
     else this.#fail(id, new NotLeader(service.replica.leaderHint()))
   }
 
-  #execute(id: number, message: Message): void {
+  #execute(id: number, message: NativeMessage): void {
     const { service } = this.#options
     const requestType = parseText(message[0], 'request type')
     const call = { id, requestType }
@@ -215,10 +215,10 @@ export class Session {
   /** Returns a callback that sends the result or error of a call. */
   #responder<T>(
     { id, requestType }: Call,
-    message: (id: number, result: T) => Message,
+    message: (id: number, result: T) => NativeMessage,
     sizeOf: (result: T) => number = sizeOfSmall,
   ): (result: T | StoreError | NotLeader) => void {
-    const count = countCall(this.#options.observer, requestType)
+    const count = countNativeCall(this.#options.observer, requestType)
     return (result) => {
       count(result)
       if (result instanceof StoreError || result instanceof NotLeader) this.#fail(id, result)
@@ -237,7 +237,7 @@ export class Session {
     this.#send(['error', id, error.code, error.message, revision], 128)
   }
 
-  #watch(id: number, message: Message): void {
+  #watch(id: number, message: NativeMessage): void {
     if (this.#watchers.has(id) || this.#starting.has(id)) {
       throw new StoreError('invalid-argument', `watch ${id} already exists`)
     }
@@ -281,7 +281,7 @@ export class Session {
     if (starting) starting.wantsProgress = true
   }
 
-  #startWatch(id: number, options: WatchOptions): void {
+  #startWatch(id: number, options: HubWatchOptions): void {
     if (this.#isEnded) return
     this.#send(['watched', id, options.startRevision], 16)
     const watcher = this.#options.service.watches.hub.add(options, {
@@ -316,12 +316,12 @@ function keepAlive({ leases }: ClientOperations, id: string, respond: (result: u
 
 const writes = new Set<unknown>(['lease-grant', 'lease-revoke', 'lease-keep-alive', 'compact'])
 
-function isWrite(message: Message): boolean {
+function isWrite(message: NativeMessage): boolean {
   if (message[0] === 'txn') return !isReadOnly(decodeTxn(parseBytes(message[2], 'transaction')))
   return writes.has(message[0])
 }
 
-function eventsMessage(id: number, { revision, events }: OutgoingBatch): Message {
+function eventsMessage(id: number, { revision, events }: OutgoingBatch): NativeMessage {
   return ['events', id, revision, events.map(({ record, previous }) => [record, previous ?? null])]
 }
 
@@ -352,19 +352,19 @@ function sizeOfSmall(): number {
   return 64
 }
 
-function doneMessage(id: number): Message {
+function doneMessage(id: number): NativeMessage {
   return ['done', id]
 }
 
-function leaseMessage(id: number, lease: { readonly id: string }): Message {
+function leaseMessage(id: number, lease: { readonly id: string }): NativeMessage {
   return ['lease', id, lease.id]
 }
 
-function rangeMessage(id: number, { revision, records, more, count }: RangeOutcome): Message {
+function rangeMessage(id: number, { revision, records, more, count }: RangeOutcome): NativeMessage {
   return ['range', id, revision, records, more, count]
 }
 
-function txnMessage(id: number, { revision, succeeded, results }: TxnOutcome): Message {
+function txnMessage(id: number, { revision, succeeded, results }: TxnOutcome): NativeMessage {
   return ['txn', id, revision, succeeded, results.map(resultCells)]
 }
 

@@ -11,7 +11,7 @@ import { bin, printHeading, printRow } from '../driver.ts'
 import { memoryOf } from '../memory.ts'
 import { closedLoop, quantile } from '../store/closed-loop.ts'
 import { type Contender, contender } from './contender.ts'
-import { PodClient } from './pod-client.ts'
+import { BenchPodClient } from './pod-client.ts'
 
 export interface ApiserverBenchOptions {
   readonly kubeApiserver?: string
@@ -26,7 +26,7 @@ export interface ApiserverBenchOptions {
 }
 
 /** One request; `n` counts those of all clients. */
-type Work = (client: PodClient, n: number) => Promise<void>
+type Work = (client: BenchPodClient, n: number) => Promise<void>
 
 export const benchFormats = ['json', 'protobuf'] as const
 const mediaTypes = { json: jsonMediaType, protobuf: protobufMediaType } as const
@@ -92,11 +92,11 @@ export async function benchApiserver(options: ApiserverBenchOptions): Promise<vo
   }
 }
 
-function clientOf({ server, sessions }: Contender, mediaType: string, agent?: Agent): PodClient {
+function clientOf({ server, sessions }: Contender, mediaType: string, agent?: Agent): BenchPodClient {
   const session = server.connect()
   session.once('connect', () => session.setLocalWindowSize(2 ** 30))
   sessions.push(session)
-  return new PodClient(session, mediaType, agent)
+  return new BenchPodClient(session, mediaType, agent)
 }
 
 async function startFilled(one: Contender, pods: number): Promise<void> {
@@ -165,7 +165,7 @@ async function connectionBurst(one: Contender): Promise<string> {
   return describeTimes(Float64Array.from(times))
 }
 
-function wholeList(client: PodClient): Promise<string> {
+function wholeList(client: BenchPodClient): Promise<string> {
   return timed(() => client.read(''))
 }
 

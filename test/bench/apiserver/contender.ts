@@ -4,19 +4,19 @@ import { tmpdir } from 'node:os'
 import { componentV8Flags, mallocEnvironment } from '../../../cluster/definition/memory-settings.ts'
 import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
 import { KubeApiserver } from '../../e2e/kube-apiserver.ts'
-import { StoreCluster, type StoreProgram } from '../../../harness/real/store-cluster.ts'
+import { RealStoreCluster, type StoreProgram } from '../../../harness/real/store-cluster.ts'
 
 export interface Contender {
   readonly name: string
   readonly members: number
-  readonly store: StoreCluster
+  readonly store: RealStoreCluster
   readonly server: KubeApiserver
   readonly sessions: ClientHttp2Session[]
 }
 
 export function contender(program: StoreProgram, binary: string, port: number, members: number): Contender {
   const dir = `${tmpdir()}/skedia-bench-apiserver-${port}`
-  const store = new StoreCluster({ program, dir: `${dir}-store`, basePort: port + 1 })
+  const store = new RealStoreCluster({ program, dir: `${dir}-store`, basePort: port + 1 })
   const urls = Array.from({ length: members }, (_, index) => store.clientUrl(index))
   const own =
     program === 'skedia'

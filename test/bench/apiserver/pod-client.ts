@@ -21,7 +21,7 @@ const spec = {
   ],
 }
 
-export class PodClient {
+export class BenchPodClient {
   readonly #session: ClientHttp2Session
   readonly #mediaType: string
   readonly #agent: Agent | undefined

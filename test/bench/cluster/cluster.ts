@@ -6,12 +6,12 @@ import type { ChildProcess } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { mallocEnvironment } from '../../../cluster/definition/memory-settings.ts'
-import { type E2eCluster, parsed } from '../../e2e/cluster.ts'
-import { cpuMicroseconds, end, pidOf, start, until } from '../../../harness/real/children.ts'
+import { type E2eCluster, parseJsonOutput } from '../../e2e/cluster.ts'
+import { cpuMicroseconds, end, pidOf, startChild, pollUntil } from '../../../harness/real/children.ts'
 import { requireUpstreamPrograms, UpstreamPlane } from '../../processes/upstream-plane.ts'
 import { withCluster } from '../driver.ts'
 import { memoryOf } from '../memory.ts'
-import { Workload } from './workload.ts'
+import { BenchWorkload } from './workload.ts'
 
 export interface ClusterBenchOptions {
   /** 0: the default cluster, with its one real node. */
@@ -54,7 +54,7 @@ export async function benchCluster(options: ClusterBenchOptions): Promise<void> 
     process.stdout.write('Skedia\n')
     report('start to Ready', `${(readyMs / 1000).toFixed(1)} s`)
     const pids = cluster.pids()
-    await measure(new Workload(cluster), pids, options)
+    await measure(new BenchWorkload(cluster), pids, options)
     if (options.faults) await injectFaults(cluster)
     if (upstream === undefined) return
     const fakeNodesCommand = readFileSync(`/proc/${pids.get('fake')}/cmdline`, 'utf8')
@@ -100,16 +100,16 @@ async function measureUpstream(
       '--enable-admission-plugins=ServiceAccount,NodeRestriction',
     ],
   })
-  const workload = new Workload(cluster, servers[0])
+  const workload = new BenchWorkload(cluster, servers[0])
   const startMs = performance.now()
   const timeoutMs = startSecondsMax * 1000
   let fake: ChildProcess | undefined
   try {
     await plane.startAll(timeoutMs)
-    fake = start({ path, args, env: mallocEnvironment('supervised'), name: 'fake', directory: dir })
+    fake = startChild({ path, args, env: mallocEnvironment('supervised'), name: 'fake', directory: dir })
     const areReady = async (): Promise<boolean> =>
       (await workload.nodesReadySince(Infinity)) === options.nodes
-    await until('the fake nodes are Ready', areReady, { timeoutMs, everyMs: 1_000 })
+    await pollUntil('the fake nodes are Ready', areReady, { timeoutMs, everyMs: 1_000 })
     process.stdout.write('\nKubernetes\n')
     report('start to Ready', secondsSince(startMs))
     await measure(workload, new Map([...plane.pids(), ['fake', pidOf(fake)]]), options)
@@ -119,7 +119,7 @@ async function measureUpstream(
   }
 }
 
-async function measure(workload: Workload, pids: Pids, options: ClusterBenchOptions): Promise<void> {
+async function measure(workload: BenchWorkload, pids: Pids, options: ClusterBenchOptions): Promise<void> {
   const { pods, idleSeconds } = options
   const sinceMs = Date.now()
   if (idleSeconds > 0) {
@@ -154,16 +154,16 @@ async function measure(workload: Workload, pids: Pids, options: ClusterBenchOpti
 async function injectFaults(cluster: E2eCluster): Promise<void> {
   const sinceMs = Date.now()
   for (const target of ['leader', 'a1']) {
-    const { apiFailoverMs, lost }: Record<string, number> = parsed(
+    const { apiFailoverMs, lost }: Record<string, number> = parseJsonOutput(
       await cluster.mustSkedia('kill', target, '--json'),
     )
     report(`kill ${target}`, `API writes resumed after ${apiFailoverMs} ms, ${lost} lost`)
   }
   await delay(60_000) // longer than the grace period for node heartbeats
-  await reportHealth(new Workload(cluster), sinceMs)
+  await reportHealth(new BenchWorkload(cluster), sinceMs)
 }
 
-async function reportHealth(workload: Workload, sinceMs: number): Promise<void> {
+async function reportHealth(workload: BenchWorkload, sinceMs: number): Promise<void> {
   report('nodes Ready throughout', `${await workload.nodesReadySince(sinceMs)}`)
   report('leader Lease changes', `${(await workload.leaderLeases()).transitions}`)
 }

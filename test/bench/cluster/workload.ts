@@ -2,21 +2,21 @@
 import { deployments } from '../../../lib/api/apps/deployment.ts'
 import { leases } from '../../../lib/api/coordination/lease.ts'
 import { nodes } from '../../../lib/api/core/node.ts'
-import { type ApiClient, createApiClient } from '../../../lib/client/index.ts'
+import { type ComponentClient, createApiClient } from '../../../lib/client/index.ts'
 import { clusterIdentity } from '../../../cluster/state/pki/identities.ts'
 import type { E2eCluster } from '../../e2e/cluster.ts'
 
 const replicasMax = 100
 
 /** A client with the administrator's certificate. */
-export function adminClient(cluster: E2eCluster, server: string, userAgent: string): ApiClient {
+export function adminClient(cluster: E2eCluster, server: string, userAgent: string): ComponentClient {
   const tls = clusterIdentity(cluster.platform.files, cluster.dir, 'admin')
   return createApiClient(cluster.platform, { servers: [server], tls, userAgent })
 }
 
 /** Like kubectl, it opens a new connection for each command. */
-export class Workload {
-  readonly #connect: () => ApiClient
+export class BenchWorkload {
+  readonly #connect: () => ComponentClient
 
   constructor(cluster: E2eCluster, server: string = cluster.endpoint) {
     this.#connect = () => adminClient(cluster, server, 'skedia-bench')
@@ -24,7 +24,7 @@ export class Workload {
 
   /** Creates Deployments of 100 replicas, all at once. */
   async deploy(pods: number): Promise<void> {
-    const create = (client: ApiClient, index: number): Promise<unknown> => {
+    const create = (client: ComponentClient, index: number): Promise<unknown> => {
       const labels = { app: `web-${index}` }
       return client.resource(deployments, 'default').create({
         apiVersion: 'apps/v1',
@@ -80,7 +80,7 @@ export class Workload {
     return performance.now() - startMs
   }
 
-  async #run<R>(command: (client: ApiClient) => Promise<R>): Promise<R> {
+  async #run<R>(command: (client: ComponentClient) => Promise<R>): Promise<R> {
     const client = this.#connect()
     try {
       return await command(client)

@@ -10,11 +10,11 @@ import { promisify } from 'node:util'
 import { jsonMediaType } from '../../../lib/api/meta/codec.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
-import { type E2eCluster, parsed } from '../../e2e/cluster.ts'
+import { type E2eCluster, parseJsonOutput } from '../../e2e/cluster.ts'
 import { cpuMicroseconds } from '../../../harness/real/children.ts'
 import { requireUpstreamPrograms, UpstreamPlane } from '../../processes/upstream-plane.ts'
 import { type Contender, contender } from '../apiserver/contender.ts'
-import { PodClient } from '../apiserver/pod-client.ts'
+import { BenchPodClient } from '../apiserver/pod-client.ts'
 import { bin, printHeading, printRow, withCleanup, withCluster } from '../driver.ts'
 import { memoryOf } from '../memory.ts'
 import { spread } from '../statistics.ts'
@@ -220,7 +220,7 @@ function realPods({ port }: LifecycleBenchOptions): Promise<Figures> {
 async function libraryTimes(): Promise<Figures> {
   const script = fileURLToPath(new URL('library-user.js', import.meta.url))
   const { stdout } = await promisify(execFile)(process.execPath, [script], { cwd: tmpdir() })
-  const { library, reset } = parsed<Record<'library' | 'reset', number>>(stdout)
+  const { library, reset } = parseJsonOutput<Record<'library' | 'reset', number>>(stdout)
   return { [libraryLabel]: library, 'reset() after 100 objects, ms': reset }
 }
 
@@ -240,7 +240,7 @@ async function firstCreates({ store, server, members }: Contender): Promise<Figu
     await store.start(members)
     await server.start()
     const session = server.connect()
-    const client = new PodClient(session, jsonMediaType)
+    const client = new BenchPodClient(session, jsonMediaType)
     const load = { clients: 10, seconds: 1.5, pids: new Map<string, number>(), warmUpMs: 0 }
     const { perSecond } = await closedLoop({ ...load, request: () => client.create('default') })
     session.destroy()

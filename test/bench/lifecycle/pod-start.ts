@@ -1,9 +1,9 @@
 /** Measures the time from creating a Deployment until a watch reports its pod as Running. */
 import { pods } from '../../../lib/api/core/pod.ts'
 import type { E2eCluster } from '../../e2e/cluster.ts'
-import type { User } from '../../e2e/user.ts'
+import type { E2eUser } from '../../e2e/user.ts'
 
-export async function deployToRunning(cluster: E2eCluster, user: User, name = 'bench'): Promise<number> {
+export async function deployToRunning(cluster: E2eCluster, user: E2eUser, name = 'bench'): Promise<number> {
   const { clock } = cluster.platform
   const { resourceVersion } = await user.client.resource(pods, 'default').list()
   const watch = await user.client

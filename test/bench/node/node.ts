@@ -5,8 +5,8 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { pods } from '../../../lib/api/core/pod.ts'
 import { assert } from '../../../lib/platform/assert.ts'
-import type { User } from '../../e2e/user.ts'
-import { until, requirePrograms } from '../../../harness/real/children.ts'
+import type { E2eUser } from '../../e2e/user.ts'
+import { pollUntil, requirePrograms } from '../../../harness/real/children.ts'
 import { UpstreamNode } from '../../upstream/node/upstream-node.ts'
 import { withCluster } from '../driver.ts'
 import { memoryOf } from '../memory.ts'
@@ -30,7 +30,7 @@ export async function benchNode(options: NodeBenchOptions): Promise<void> {
     const node = new UpstreamNode(options.kubelet, cluster.kubeconfig)
     try {
       await node.start()
-      await until('the node is Ready', async () => (await user.readyNodes()).length === 1, limits)
+      await pollUntil('the node is Ready', async () => (await user.readyNodes()).length === 1, limits)
       await measure('kubelet and containerd', user, { ...options, directory: node.directory })
     } finally {
       await node.close()
@@ -44,7 +44,7 @@ export async function benchNode(options: NodeBenchOptions): Promise<void> {
  */
 async function measure(
   label: string,
-  user: User,
+  user: E2eUser,
   { pods: count, directory }: { pods: number; directory: string },
 ): Promise<void> {
   const api = user.client.resource(pods, 'default')
@@ -62,7 +62,7 @@ async function measure(
       api.create({ apiVersion: 'v1', kind: 'Pod', metadata: { name: `web-${index}` }, spec }),
     ),
   )
-  await until('all pods run', async () => (await countOf('status.phase!=Running')) === 0, limits)
+  await pollUntil('all pods run', async () => (await countOf('status.phase!=Running')) === 0, limits)
   const seconds = (performance.now() - startMs) / 1000
   const pids = [
     ...processesNaming(directory),
@@ -74,7 +74,7 @@ async function measure(
     `${label}: ${count} pods ran after ${seconds.toFixed(1)} s; ${Math.round(megabytes)} MB in ${pids.length} processes\n`,
   )
   await api.deleteCollection({})
-  await until('all pods are gone', async () => (await countOf()) === 0, limits)
+  await pollUntil('all pods are gone', async () => (await countOf()) === 0, limits)
 }
 
 function processesNaming(text: string): readonly number[] {

@@ -8,13 +8,20 @@ import { writeFileSync } from 'node:fs'
 import { nodes } from '../../../lib/api/core/node.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
 import { serviceAccounts } from '../../../lib/api/core/service-account.ts'
-import { type ApiClient, createInformers } from '../../../lib/client/index.ts'
+import { type ComponentClient, createInformers } from '../../../lib/client/index.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import type { E2eCluster } from '../../e2e/cluster.ts'
-import { type Command, cpuMicroseconds, end, pidOf, start, until } from '../../../harness/real/children.ts'
+import {
+  type ChildCommand,
+  cpuMicroseconds,
+  end,
+  pidOf,
+  startChild,
+  pollUntil,
+} from '../../../harness/real/children.ts'
 import { bin, printHeading, printRow, withCluster } from '../driver.ts'
-import { benchNode, benchPod } from './workloads.ts'
+import { zonedNode, benchPod } from './workloads.ts'
 
 export interface BindingOptions {
   readonly nodes: readonly number[]
@@ -47,7 +54,7 @@ export async function benchBindings(options: BindingOptions): Promise<void> {
     let present = 0
     for (const size of options.nodes.toSorted((a, b) => a - b)) {
       await forEachIndex(size - present, (index) =>
-        client.resource(nodes).create(unsaved(benchNode(present + index))),
+        client.resource(nodes).create(unsaved(zonedNode(present + index))),
       )
       present = size
       for (const command of schedulerCommands(cluster, options)) {
@@ -65,7 +72,7 @@ export async function benchBindings(options: BindingOptions): Promise<void> {
 function schedulerCommands(
   { dir, kubeconfig }: E2eCluster,
   { kubeScheduler }: BindingOptions,
-): readonly Command[] {
+): readonly ChildCommand[] {
   const path = `${dir}/bench-scheduler.json`
   const configuration = {
     apiVersion: 'kubescheduler.config.k8s.io/v1',
@@ -94,8 +101,8 @@ function schedulerCommands(
 
 async function measure(
   platform: Platform,
-  client: ApiClient,
-  command: Command,
+  client: ComponentClient,
+  command: ChildCommand,
   count: number,
 ): Promise<Rate> {
   const resource = client.resource(pods, 'default')
@@ -108,8 +115,8 @@ async function measure(
 /** Uses an informer, because a plain watch may be dropped under this load. */
 async function timeBindings(
   platform: Platform,
-  client: ApiClient,
-  command: Command,
+  client: ComponentClient,
+  command: ChildCommand,
   count: number,
 ): Promise<Rate> {
   const tasks = new TaskGroup((error) => platform.fatal(error))
@@ -121,9 +128,9 @@ async function timeBindings(
     },
   })
   informers.start()
-  const child = start(command)
+  const child = startChild(command)
   const reach = async (wanted: number) => {
-    await until(`${command.name} binds ${wanted} pods`, async () => bound >= wanted, {
+    await pollUntil(`${command.name} binds ${wanted} pods`, async () => bound >= wanted, {
       timeoutMs,
       everyMs: 5,
     })

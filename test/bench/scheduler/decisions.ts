@@ -5,12 +5,12 @@ import { Cache } from '../../../lib/client/index.ts'
 import { emptyClient } from '../../../lib/client/model/discovery.ts'
 import { SimWorld } from '../../../lib/platform/sim/index.ts'
 import { feedCore } from '../../../scheduler/cluster-events.ts'
-import { defaultSettings } from '../../../scheduler/configuration/plugin-selection.ts'
+import { defaultSchedulerSettings } from '../../../scheduler/configuration/plugin-selection.ts'
 import { createSchedulerApi } from '../../../scheduler/scheduler-api.ts'
 import { SchedulerCore } from '../../../scheduler/scheduler-core.ts'
 import { StorageView } from '../../../scheduler/storage-view.ts'
 import { emptyStorage } from '../../../scheduler/testing/empty-storage.ts'
-import { benchNode, benchPod, type Workload } from './workloads.ts'
+import { zonedNode, benchPod, type SchedulingWorkload } from './workloads.ts'
 
 const runningPerNode = 10
 
@@ -19,7 +19,7 @@ const runningPerNode = 10
  * @throws unless all pods are bound
  */
 export async function decisionMicroseconds(
-  workload: Workload,
+  workload: SchedulingWorkload,
   { nodes, pods }: { nodes: number; pods: number },
 ): Promise<number> {
   const world = new SimWorld(1n)
@@ -39,7 +39,7 @@ export async function decisionMicroseconds(
       },
       patchStatus: async () => {},
     },
-    settings: defaultSettings(),
+    settings: defaultSchedulerSettings(),
     listers: {
       disruptionBudgets: () => [],
       defaultSelector: ({ labels }) => selectorFromLabels(labels),
@@ -52,7 +52,7 @@ export async function decisionMicroseconds(
   const running = nodes * runningPerNode
   const present = running + nodes * (workload.waitingPerNode ?? 0)
   for (let index = 0; index < nodes; index += 1)
-    caches.nodes.apply({ type: 'ADDED', object: benchNode(index) })
+    caches.nodes.apply({ type: 'ADDED', object: zonedNode(index) })
   for (let index = 0; index < present; index += 1) {
     const place =
       index < running ? { nodeName: `node-${index % nodes}` } : { schedulingGates: [{ name: 'later' }] }

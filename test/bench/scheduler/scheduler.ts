@@ -5,7 +5,7 @@ import { requirePrograms } from '../../../harness/real/children.ts'
 import { printHeading, printRow } from '../driver.ts'
 import { benchBindings, type BindingOptions } from './bindings.ts'
 import { decisionMicroseconds } from './decisions.ts'
-import { workloads } from './workloads.ts'
+import { schedulingWorkloads } from './workloads.ts'
 
 export const schedulerBenchParts = ['decisions', 'bindings'] as const
 
@@ -19,7 +19,7 @@ export async function benchScheduler(options: SchedulerBenchOptions): Promise<vo
   const { nodes, pods, only } = options
   if (only.includes('decisions')) {
     printHeading(['CPU ms per pod', ...nodes.map((count) => `${count} nodes`)])
-    for (const workload of workloads) {
+    for (const workload of schedulingWorkloads) {
       await decisionMicroseconds(workload, { nodes: 100, pods }) // lets V8 compile the plugins
       const costs: number[] = []
       for (const count of nodes) costs.push(await decisionMicroseconds(workload, { nodes: count, pods }))

@@ -1,9 +1,9 @@
 /** The nodes and pods of the scheduler's benchmark. Pods come as applications of 50 replicas. */
 import type { Node, Pod } from '../../../lib/api/persisted.ts'
 import type { LabelSelector, PodSpec } from '../../../lib/api/types.ts'
-import { nodeOf, podOf } from '../../../scheduler/testing/objects.ts'
+import { nodeOfShape, podOfShape } from '../../../scheduler/testing/objects.ts'
 
-export interface Workload {
+export interface SchedulingWorkload {
   readonly name: string
   /** The pod's constraints. `labelSelector` selects the replicas of its application. */
   readonly spec?: (labelSelector: LabelSelector) => Partial<PodSpec>
@@ -15,7 +15,7 @@ const replicas = 50
 const hostname = 'kubernetes.io/hostname'
 const zone = 'topology.kubernetes.io/zone'
 
-export const workloads: readonly Workload[] = [
+export const schedulingWorkloads: readonly SchedulingWorkload[] = [
   { name: 'replicas with default spreading' },
   { name: 'the same, with one gated pod per node', waitingPerNode: 1 },
   {
@@ -51,8 +51,8 @@ export const workloads: readonly Workload[] = [
 ]
 
 /** The node `node-<index>`, in one of three zones, with capacity for 1,000 pods. */
-export function benchNode(index: number): Node {
-  return nodeOf({
+export function zonedNode(index: number): Node {
+  return nodeOfShape({
     name: `node-${index}`,
     cpu: '128',
     memory: '512Gi',
@@ -62,9 +62,13 @@ export function benchNode(index: number): Node {
 }
 
 /** The pod `pod-<index>`, with `more` in its spec. */
-export function benchPod(index: number, workload: Pick<Workload, 'spec'>, more: Partial<PodSpec> = {}): Pod {
+export function benchPod(
+  index: number,
+  workload: Pick<SchedulingWorkload, 'spec'>,
+  more: Partial<PodSpec> = {},
+): Pod {
   const labels = { app: `app-${Math.floor(index / replicas)}` }
-  return podOf({
+  return podOfShape({
     name: `pod-${index}`,
     cpu: '100m',
     memory: '128Mi',

@@ -1,26 +1,26 @@
-/** What the benchmark's clusters of Skedia and etcd have in common: three members of a `StoreCluster`. */
-import type { Action } from '../../../lib/faults/actions.ts'
+/** What the benchmark's clusters of Skedia and etcd have in common: three members of a `RealStoreCluster`. */
+import type { ProcessAction } from '../../../lib/faults/actions.ts'
 import { defined } from '../../../lib/platform/assert.ts'
-import { until } from '../../../harness/real/children.ts'
+import { pollUntil } from '../../../harness/real/children.ts'
 import {
   type MemberStart,
-  StoreCluster,
+  RealStoreCluster,
   type StoreClusterOptions,
 } from '../../../harness/real/store-cluster.ts'
 import { GrpcDriver } from './grpc-driver.ts'
-import type { Cluster, MemberProcess, Subject } from './subject.ts'
+import type { MeasuredCluster, MemberProcess, BenchSubject } from './subject.ts'
 
 const indexes = [0, 1, 2]
 
-export abstract class BenchCluster implements Cluster {
+export abstract class BenchCluster implements MeasuredCluster {
   readonly name: string
   readonly members: readonly MemberProcess[]
-  protected readonly store: StoreCluster
+  protected readonly store: RealStoreCluster
 
   constructor(options: StoreClusterOptions) {
     this.name = options.program ?? 'skedia'
     const flags = ['--quota-backend-bytes=17179869184', ...(options.flags ?? [])]
-    this.store = new StoreCluster({ ...options, flags })
+    this.store = new RealStoreCluster({ ...options, flags })
     const store = this.store
     this.members = indexes.map((index) => ({
       index,
@@ -43,7 +43,7 @@ export abstract class BenchCluster implements Cluster {
     for (const member of this.members)
       this.store.spawn(member.index, { ...this.startOf?.(member), members: indexes })
     for (const member of this.members)
-      await until(`${member.name} of ${this.name} is up`, () => this.isServing(member))
+      await pollUntil(`${member.name} of ${this.name} is up`, () => this.isServing(member))
     await this.leader()
   }
 
@@ -52,13 +52,13 @@ export abstract class BenchCluster implements Cluster {
 
   protected startOf?(member: MemberProcess): MemberStart
 
-  act(action: Action, name: string): Promise<void> {
+  act(action: ProcessAction, name: string): Promise<void> {
     return this.store.act(action, name)
   }
 
   async leader(): Promise<MemberProcess> {
     let found: MemberProcess | undefined
-    await until(`a member of ${this.name} leads`, async () => {
+    await pollUntil(`a member of ${this.name} leads`, async () => {
       for (const member of this.members) if (await this.isLeading(member)) found = member
       return found !== undefined
     })
@@ -66,7 +66,7 @@ export abstract class BenchCluster implements Cluster {
   }
 
   /** The cluster, accessed through etcd's gRPC API; requests go to the leader. */
-  grpc(): Subject {
+  grpc(): BenchSubject {
     const connect = async (): Promise<GrpcDriver> => {
       const leader = await this.leader()
       const ordered = [leader, ...this.members.filter((member) => member !== leader)]

@@ -5,7 +5,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { cpuMicroseconds } from '../../../harness/real/children.ts'
 
-export interface Load {
+export interface ClosedLoopOptions {
   readonly clients: number
   readonly seconds: number
   /** Default: 400. */
@@ -29,7 +29,7 @@ export interface LoadResult {
 const latenciesMax = 2_000_000
 
 /** Failed requests are counted separately and do not stop the load. */
-export async function closedLoop(load: Load): Promise<LoadResult> {
+export async function closedLoop(load: ClosedLoopOptions): Promise<LoadResult> {
   const state = { isOver: false, isMeasuring: false, count: 0, failed: 0, next: 0 }
   // Preallocated, so that it is not copied during the measurement.
   const latencies = new Float64Array(latenciesMax)

@@ -5,7 +5,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks'
 import { setInterval } from 'node:timers'
-import type { Delays, Stall } from './delays.ts'
+import type { Delays, EventLoopStall } from './delays.ts'
 
 const tickMs = 10
 const stallMsMin = 5
@@ -28,7 +28,7 @@ const mainThread = `/proc/self/task/${process.pid}`
  * The main thread's CPU time and run-queue wait (sched-stats.rst), and its major page faults (majflt in
  * proc(5), the tenth field after the name).
  */
-function scheduled(): Pick<Stall, 'ranMs' | 'waitedMs' | 'pagesRead'> {
+function scheduled(): Pick<EventLoopStall, 'ranMs' | 'waitedMs' | 'pagesRead'> {
   if (process.platform !== 'linux') return { ranMs: 0, waitedMs: 0, pagesRead: 0 } // needs procfs
   const [ranNs, waitedNs] = readFileSync(`${mainThread}/schedstat`, 'utf8').split(' ')
   const stat = readFileSync(`${mainThread}/stat`, 'utf8')
@@ -36,7 +36,7 @@ function scheduled(): Pick<Stall, 'ranMs' | 'waitedMs' | 'pagesRead'> {
   return { ranMs: Number(ranNs) / 1e6, waitedMs: Number(waitedNs) / 1e6, pagesRead: Number(fields[9]) }
 }
 
-const stalls: Omit<Stall, 'gcMs'>[] = []
+const stalls: Omit<EventLoopStall, 'gcMs'>[] = []
 let before = { atMs: performance.now(), ...scheduled() }
 setInterval(() => {
   const now = { atMs: performance.now(), ...scheduled() }
@@ -54,7 +54,7 @@ setInterval(() => {
 }, tickMs).unref()
 
 /** The part of the stall spent in GC pauses. */
-function gcMsOf({ atMs, ms }: Omit<Stall, 'gcMs'>): number {
+function gcMsOf({ atMs, ms }: Omit<EventLoopStall, 'gcMs'>): number {
   const endMs = atMs + ms + tickMs
   const shares = collections.map((each) => Math.min(each.endMs, endMs) - Math.max(each.startMs, atMs))
   return shares.reduce((sum, share) => sum + Math.max(0, share), 0)

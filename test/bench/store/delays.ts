@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 
 /** A period in which the event loop was blocked. */
-export interface Stall {
+export interface EventLoopStall {
   /** Start, in Unix time. */
   readonly atMs: number
   readonly ms: number
@@ -21,7 +21,7 @@ export interface Delays {
   readonly p99Ms: number
   readonly maxMs: number
   /** Stalls longer than 5 ms. */
-  readonly stalls: readonly Stall[]
+  readonly stalls: readonly EventLoopStall[]
 }
 
 /** @throws Error if the process was killed or ran without the probe */
@@ -35,12 +35,12 @@ export function readDelays(
 }
 
 /** True above 50 ms, the limit for a store member. */
-export function isLong({ ms }: Stall): boolean {
+export function isLong({ ms }: EventLoopStall): boolean {
   return ms > 50
 }
 
 /** How long `stall` overlaps with one of `others`. */
-export function sharedMs({ atMs, ms }: Stall, others: readonly Stall[]): number {
+export function sharedMs({ atMs, ms }: EventLoopStall, others: readonly EventLoopStall[]): number {
   const shares = others.map(
     (other) => Math.min(atMs + ms, other.atMs + other.ms) - Math.max(atMs, other.atMs),
   )
@@ -48,12 +48,12 @@ export function sharedMs({ atMs, ms }: Stall, others: readonly Stall[]): number 
 }
 
 /** The length of the stall without its run-queue wait. */
-export function ownMs({ ms, waitedMs }: Stall): number {
+export function ownMs({ ms, waitedMs }: EventLoopStall): number {
   return Math.max(0, ms - waitedMs)
 }
 
 /** For example `212 ms at 12:00:03.120: CPU 15, …`. */
-export function describeStall({ atMs, ms, ranMs, waitedMs, gcMs, pagesRead }: Stall): string {
+export function describeStall({ atMs, ms, ranMs, waitedMs, gcMs, pagesRead }: EventLoopStall): string {
   const all = Math.round(ms)
   const ran = Math.round(ranMs)
   const waited = Math.round(waitedMs)

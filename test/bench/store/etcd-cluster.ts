@@ -6,7 +6,7 @@ import { bytesFields, numberField } from './reply-fields.ts'
 import type { MemberProcess } from './subject.ts'
 
 /** The installed etcd's version, if any. */
-export function etcdVersion(): string | undefined {
+export function installedEtcdVersion(): string | undefined {
   const { status, stdout } = spawnSync('etcd', ['--version'], { encoding: 'utf8' })
   return status === 0 ? /etcd Version: (\S+)/.exec(stdout)?.[1] : undefined
 }

@@ -6,10 +6,10 @@
 import type { GrpcChannel, GrpcClientStream } from '../../../lib/platform/grpc.ts'
 import { createNodeNetwork } from '../../../lib/platform/node/network/index.ts'
 import { untilAborted } from '../../../lib/platform/async/signals.ts'
-import { PutRequest, RangeRequest, TxnRequest } from '../../../store/etcd-protocol/kv.ts'
-import { WatchRequest } from '../../../store/etcd-protocol/watch.ts'
+import { PutRequest, EtcdRangeRequest, EtcdTxnRequest } from '../../../store/etcd-protocol/kv.ts'
+import { EtcdWatchRequest } from '../../../store/etcd-protocol/watch.ts'
 import { bytesFields, numberField } from './reply-fields.ts'
-import type { Driver, KeyedValue } from './subject.ts'
+import type { BenchDriver, KeyedValue } from './subject.ts'
 
 const toBytes = (text: string): Uint8Array => Buffer.from(text, 'latin1')
 const messageBytesMax = 1024 * 1024 * 1024
@@ -22,7 +22,7 @@ const network = createNodeNetwork((error) => {
   throw error
 })
 
-export class GrpcDriver implements Driver {
+export class GrpcDriver implements BenchDriver {
   readonly protocol = 'gRPC'
   /** Hosts and ports, the preferred one first. */
   readonly #endpoints: readonly { readonly host: string; readonly port: number }[]
@@ -67,7 +67,7 @@ export class GrpcDriver implements Driver {
 
   async putMany(puts: readonly KeyedValue[]): Promise<void> {
     const requests = puts.map(({ key, value }) => ({ requestPut: { key: toBytes(key), value } }))
-    await this.unary('/etcdserverpb.KV/Txn', TxnRequest.encode({ success: requests }))
+    await this.unary('/etcdserverpb.KV/Txn', EtcdTxnRequest.encode({ success: requests }))
   }
 
   async update(key: string, value: Uint8Array, modRevision: number): Promise<number> {
@@ -81,7 +81,7 @@ export class GrpcDriver implements Driver {
   async get(key: string, isSerializable: boolean): Promise<void> {
     const response = await this.unary(
       '/etcdserverpb.KV/Range',
-      RangeRequest.encode({ key: toBytes(key), serializable: isSerializable }),
+      EtcdRangeRequest.encode({ key: toBytes(key), serializable: isSerializable }),
     )
     if (bytesFields(response, 2).length !== 1) throw new Error(`${key} was not found`)
   }
@@ -89,7 +89,7 @@ export class GrpcDriver implements Driver {
   async list(prefix: string, from: string, limit: number): Promise<number> {
     const rangeEnd = Buffer.from(prefix)
     rangeEnd[rangeEnd.length - 1] = (rangeEnd[rangeEnd.length - 1] ?? 0) + 1
-    const request = RangeRequest.encode({ key: toBytes(from), rangeEnd, limit })
+    const request = EtcdRangeRequest.encode({ key: toBytes(from), rangeEnd, limit })
     const response = await this.unary('/etcdserverpb.KV/Range', request)
     return bytesFields(response, 2).length
   }
@@ -108,7 +108,7 @@ export class GrpcDriver implements Driver {
     slot.count += 1
     return new Promise((resolve) => {
       waiting.push(resolve)
-      stream.send(WatchRequest.encode({ createRequest: { key: toBytes(key) } }))
+      stream.send(EtcdWatchRequest.encode({ createRequest: { key: toBytes(key) } }))
     })
   }
 
@@ -136,7 +136,7 @@ export class GrpcDriver implements Driver {
 
 /** Kubernetes' update: put if the modRevision is unchanged, otherwise read. */
 function updateRequest(key: Uint8Array, value: Uint8Array, modRevision: number): Uint8Array {
-  return TxnRequest.encode({
+  return EtcdTxnRequest.encode({
     compare: [{ key, target: 'MOD', result: 'EQUAL', modRevision }],
     success: [{ requestPut: { key, value } }],
     failure: [{ requestRange: { key } }],

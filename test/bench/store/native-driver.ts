@@ -1,10 +1,10 @@
 /** Generates load over the store's native protocol, with the apiserver's client. */
 import { prefixEnd, type StoreClient } from '../../../store/client/index.ts'
-import type { Driver, KeyedValue } from './subject.ts'
+import type { BenchDriver, KeyedValue } from './subject.ts'
 
 const toBytes = (text: string): Uint8Array => Buffer.from(text, 'latin1')
 
-export class NativeDriver implements Driver {
+export class NativeDriver implements BenchDriver {
   readonly protocol = 'native'
   readonly #client: StoreClient
 

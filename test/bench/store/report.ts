@@ -3,7 +3,7 @@ import { cpus, totalmem } from 'node:os'
 import { median } from '../statistics.ts'
 
 /** One measured quantity of one subject, all rounds. */
-export interface Row {
+export interface BenchRow {
   /** `put 1 KiB, 100 clients`. */
   readonly what: string
   readonly subject: string
@@ -16,12 +16,12 @@ export interface Row {
   readonly failed?: number
 }
 
-export interface Report {
+export interface BenchReport {
   readonly machine: Machine
   readonly etcd: string | undefined
   readonly connections: 'plaintext' | 'TLS'
   readonly seconds: number
-  readonly rows: readonly Row[]
+  readonly rows: readonly BenchRow[]
 }
 
 interface Machine {
@@ -44,7 +44,7 @@ const number = (each: number): string =>
   each >= 100 ? Math.round(each).toLocaleString('en') : each.toFixed(each >= 10 ? 1 : 2)
 
 /** Cells of the table: header first. */
-function cells(report: Report): readonly (readonly string[])[] {
+function cells(report: BenchReport): readonly (readonly string[])[] {
   const header = [
     'what',
     'subject',
@@ -79,7 +79,7 @@ function cells(report: Report): readonly (readonly string[])[] {
   return [header, ...body]
 }
 
-export function toText(report: Report): string {
+export function reportAsText(report: BenchReport): string {
   const table = cells(report)
   const widths = (table[0] ?? []).map((_, column) =>
     Math.max(...table.map((row) => (row[column] ?? '').length)),
@@ -94,14 +94,14 @@ export function toText(report: Report): string {
   return `${heading(report)}\n\n${lines.join('\n')}\n`
 }
 
-export function toMarkdown(report: Report): string {
+export function toMarkdown(report: BenchReport): string {
   const [header = [], ...body] = cells(report)
   const line = (row: readonly string[]) => `| ${row.join(' | ')} |`
   const rule = header.map((_, column) => (column < 2 ? '---' : '---:'))
   return [heading(report), '', line(header), line(rule), ...body.map(line), ''].join('\n')
 }
 
-function heading({ machine, etcd, connections, seconds }: Report): string {
+function heading({ machine, etcd, connections, seconds }: BenchReport): string {
   return (
     `${machine.cores} cores of ${machine.cpu}, ${machine.memoryGb} GB, Node ${machine.node}, ` +
     `${etcd === undefined ? 'etcd not installed' : `etcd ${etcd}`}, ${connections}; ${seconds} s per measurement.`

@@ -8,11 +8,11 @@ import { waitForWrites, WriteProbe, writeTimeoutMs } from '../../../lib/faults/p
 import { failoverStatsOf } from '../../../lib/faults/progress/write-record.ts'
 import { defined } from '../../../lib/platform/assert.ts'
 import { createNodeClock } from '../../../lib/platform/node/clock.ts'
-import { cpuMicroseconds, until } from '../../../harness/real/children.ts'
+import { cpuMicroseconds, pollUntil } from '../../../harness/real/children.ts'
 import { memoryOf } from '../memory.ts'
 import { closedLoop, type LoadResult, quantile } from './closed-loop.ts'
 import { GrpcDriver } from './grpc-driver.ts'
-import type { Cluster, Driver, Subject } from './subject.ts'
+import type { MeasuredCluster, BenchDriver, BenchSubject } from './subject.ts'
 
 export const valueBytes = 1024
 /** Puts and transactions write over this many keys. */
@@ -63,7 +63,7 @@ export const listedKey = (n: number): string => `${listPrefix}${`${n}`.padStart(
 const loadedWatchers = 100
 
 /** Processes by name; the leader is `leader`, the others `follower 1`, `follower 2`. */
-async function pidsOf(cluster: Cluster): Promise<ReadonlyMap<string, number>> {
+async function pidsOf(cluster: MeasuredCluster): Promise<ReadonlyMap<string, number>> {
   const leader = await cluster.leader()
   const followers = cluster.members.filter((member) => member !== leader)
   return new Map([
@@ -74,16 +74,16 @@ async function pidsOf(cluster: Cluster): Promise<ReadonlyMap<string, number>> {
 
 export type LoadKind = 'put' | 'txn' | 'get' | 'serializable-get' | 'list-500' | 'list-1' | 'watch'
 
-export interface LoadOptions {
+export interface BenchLoadOptions {
   readonly clients: number
   readonly seconds: number
 }
 
 /** Runs one closed-loop measurement. */
 export async function loadSubject(
-  subject: Subject,
+  subject: BenchSubject,
   kind: LoadKind,
-  options: LoadOptions,
+  options: BenchLoadOptions,
 ): Promise<LoadResult> {
   const driver = await subject.connect()
   try {
@@ -95,7 +95,7 @@ export async function loadSubject(
 }
 
 async function requestOf(
-  driver: Driver,
+  driver: BenchDriver,
   kind: LoadKind,
   clients: number,
 ): Promise<(n: number, client: number) => Promise<unknown>> {
@@ -126,13 +126,17 @@ async function requestOf(
   }
 }
 
-async function mustList(driver: Driver, from: string, limit: number): Promise<void> {
+async function mustList(driver: BenchDriver, from: string, limit: number): Promise<void> {
   const count = await driver.list(listPrefix, from, limit)
   if (count !== limit) throw new Error(`a list of ${limit} gave ${count} keys`)
 }
 
 /** Writes keys in large transactions. */
-export async function fill(subject: Subject, keyOf: (n: number) => string, count: number): Promise<void> {
+export async function fill(
+  subject: BenchSubject,
+  keyOf: (n: number) => string,
+  count: number,
+): Promise<void> {
   const driver = await subject.connect()
   let next = 0
   const one = async () => {
@@ -167,7 +171,7 @@ async function withRetries(work: () => Promise<void>): Promise<void> {
 }
 
 /** Resident megabytes of each member. */
-export function residentMb(cluster: Cluster): readonly number[] {
+export function residentMb(cluster: MeasuredCluster): readonly number[] {
   return cluster.members.map(({ pid }) => Math.round(memoryOf(pid).rssMb))
 }
 
@@ -182,7 +186,7 @@ const watchers = 1000
 const fanOutEvents = 20
 
 /** Measures the latency from a put to each of 1,000 watchers of its key. */
-export async function fanOut(subject: Subject): Promise<FanOut> {
+export async function fanOut(subject: BenchSubject): Promise<FanOut> {
   const writer = await subject.connect()
   const reader = await subject.connect()
   const leader = await subject.cluster.leader()
@@ -197,7 +201,7 @@ export async function fanOut(subject: Subject): Promise<FanOut> {
       startMs = performance.now()
       await writer.put('/bench/watched', valueOf(0))
       const seen = event * watchers
-      await until(`event ${event} at ${watchers} watchers`, async () => latencies.length >= seen, {
+      await pollUntil(`event ${event} at ${watchers} watchers`, async () => latencies.length >= seen, {
         everyMs: 5,
       })
     }
@@ -210,7 +214,7 @@ export async function fanOut(subject: Subject): Promise<FanOut> {
 }
 
 /** Injects a fault into the leader of one writing client. Returns the milliseconds until writes resumed. */
-export async function failover(subject: Subject, action: FaultAction): Promise<number> {
+export async function failover(subject: BenchSubject, action: FaultAction): Promise<number> {
   const { cluster } = subject
   const leader = await cluster.leader()
   const driver = await subject.connect()
@@ -232,20 +236,20 @@ export async function failover(subject: Subject, action: FaultAction): Promise<n
     return defined(failoverStatsOf(probe.records(), faultMs).failoverMs, 'a failover')
   } finally {
     await Promise.all([probe.finish(0), driver.close(), cluster.act(undoActions[action], leader.name)])
-    await until(`${leader.name} is back`, () => cluster.isServing(leader))
+    await pollUntil(`${leader.name} is back`, () => cluster.isServing(leader))
     await delay(1500)
   }
 }
 
 /** Kills a follower and starts it again: milliseconds until it serves serializable reads. */
-export async function restartMs(cluster: Cluster): Promise<number> {
+export async function restartMs(cluster: MeasuredCluster): Promise<number> {
   const leader = await cluster.leader()
   const follower = cluster.members.find((member) => member !== leader)
   if (follower === undefined) throw new Error('a cluster of one has no follower')
   await cluster.act('kill', follower.name)
   const startMs = performance.now()
   await cluster.act('start', follower.name)
-  await until(`${follower.name} serves`, () => cluster.isServing(follower), {
+  await pollUntil(`${follower.name} serves`, () => cluster.isServing(follower), {
     timeoutMs: 300_000,
     everyMs: 10,
   })

@@ -4,14 +4,14 @@ import { fetchProfile } from '../../../cluster/observer/profiling/profile-client
 import type { Address, TlsIdentity } from '../../../lib/platform/network.ts'
 import { createCa, issueCertificate } from '../../../lib/platform/node/certificates.ts'
 import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
-import type { ClinicTool, Recording } from '../../../lib/platform/node/profiling/recorder.ts'
+import type { ClinicTool, ProfileRecording } from '../../../lib/platform/node/profiling/recorder.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import { createEtcdClient, createStoreClient, type StoreClient } from '../../../store/client/index.ts'
 import type { MemberStart } from '../../../harness/real/store-cluster.ts'
 import { bin } from '../driver.ts'
 import { BenchCluster } from './bench-cluster.ts'
 import { NativeDriver } from './native-driver.ts'
-import type { MemberProcess, Subject } from './subject.ts'
+import type { MemberProcess, BenchSubject } from './subject.ts'
 
 export interface SkediaClusterOptions {
   readonly directory: string
@@ -82,7 +82,7 @@ export class SkediaCluster extends BenchCluster {
   }
 
   /** The frames have source names. */
-  async profile({ index }: MemberProcess, tool: ClinicTool, durationMs: number): Promise<Recording> {
+  async profile({ index }: MemberProcess, tool: ClinicTool, durationMs: number): Promise<ProfileRecording> {
     const healthUrl = this.store.healthUrl(index)
     return (await fetchProfile(this.platform, { healthUrl, token: faultToken, tool, durationMs })).recording
   }
@@ -99,7 +99,7 @@ export class SkediaCluster extends BenchCluster {
   }
 
   /** The cluster, accessed through the native protocol. */
-  native(): Subject {
+  native(): BenchSubject {
     return {
       label: 'skedia native',
       cluster: this,

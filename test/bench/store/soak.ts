@@ -5,10 +5,10 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { prefixEnd, type StoreClient } from '../../../store/client/index.ts'
-import { end, pidOf, start, untilCalm } from '../../../harness/real/children.ts'
-import { describeStall, isLong, ownMs, readDelays, type Stall, sharedMs } from './delays.ts'
+import { end, pidOf, startChild, untilCalm } from '../../../harness/real/children.ts'
+import { describeStall, isLong, ownMs, readDelays, type EventLoopStall, sharedMs } from './delays.ts'
 import type { LoadResult } from './closed-loop.ts'
-import type { Row } from './report.ts'
+import type { BenchRow } from './report.ts'
 import { loadSubject, residentMb, writtenKey, writtenPrefix } from './scenarios.ts'
 import { SkediaCluster, type SkediaClusterOptions } from './skedia-cluster.ts'
 
@@ -31,13 +31,13 @@ export interface SoakOptions extends SkediaClusterOptions {
 }
 
 /** Runs the load on a dedicated cluster. */
-export async function soak(options: SoakOptions): Promise<readonly Row[]> {
+export async function soak(options: SoakOptions): Promise<readonly BenchRow[]> {
   const { directory, minutes } = options
   const env = { NODE_OPTIONS: `--import=${probe}`, SKEDIA_PROBE_DIR: directory }
   const cluster = new SkediaCluster({ ...options, flags: ['--auto-compaction-retention=1m'], env })
   try {
     await cluster.open()
-    const idle = start({ path: process.execPath, args: [idleLoop], env, name: 'idle', directory })
+    const idle = startChild({ path: process.execPath, args: [idleLoop], env, name: 'idle', directory })
     await untilCalm()
     const newChanges = roleChangesOf(cluster)
     await newChanges()
@@ -78,11 +78,11 @@ export async function soak(options: SoakOptions): Promise<readonly Row[]> {
   }
 }
 
-function row(what: string, subject: string, unit: Row['unit'], rounds: readonly number[]): Row {
+function row(what: string, subject: string, unit: BenchRow['unit'], rounds: readonly number[]): BenchRow {
   return { what: `soak: ${what}`, subject, unit, rounds }
 }
 
-function intervalRows(which: string, interval: Interval | undefined, minutes: number): readonly Row[] {
+function intervalRows(which: string, interval: Interval | undefined, minutes: number): readonly BenchRow[] {
   if (interval === undefined) return []
   const { load } = interval
   const when = `${which} ${minutes < 2 ? 'half' : 'minute'}`
@@ -96,7 +96,11 @@ function intervalRows(which: string, interval: Interval | undefined, minutes: nu
 /**
  * Summarizes a member's stalls. The worst are printed, with their overlap with stalls of the whole machine.
  */
-function stallRows(name: string, stalls: readonly Stall[], machine: readonly Stall[]): readonly Row[] {
+function stallRows(
+  name: string,
+  stalls: readonly EventLoopStall[],
+  machine: readonly EventLoopStall[],
+): readonly BenchRow[] {
   const long = stalls.filter(isLong)
   const worst = [...long].sort((one, other) => other.ms - one.ms).slice(0, 10)
   for (const stall of worst) {
@@ -112,7 +116,7 @@ function stallRows(name: string, stalls: readonly Stall[], machine: readonly Sta
   ]
 }
 
-function longest(stalls: readonly Stall[]): number {
+function longest(stalls: readonly EventLoopStall[]): number {
   return Math.max(0, ...stalls.map(({ ms }) => ms))
 }
 

@@ -6,8 +6,8 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { untilCalm, requirePrograms } from '../../../harness/real/children.ts'
 import type { LoadResult } from './closed-loop.ts'
-import { EtcdCluster, etcdVersion } from './etcd-cluster.ts'
-import { type Report, type Row, thisMachine, toMarkdown, toText } from './report.ts'
+import { EtcdCluster, installedEtcdVersion } from './etcd-cluster.ts'
+import { type BenchReport, type BenchRow, thisMachine, toMarkdown, reportAsText } from './report.ts'
 import {
   type FanOut,
   failover,
@@ -22,7 +22,7 @@ import {
 } from './scenarios.ts'
 import { SkediaCluster } from './skedia-cluster.ts'
 import { soak } from './soak.ts'
-import type { Cluster, Subject } from './subject.ts'
+import type { MeasuredCluster, BenchSubject } from './subject.ts'
 
 /** In the order in which they run: memory is read before anything else has been written. */
 export const defaultScenarios = [
@@ -57,14 +57,14 @@ export interface StoreBenchOptions {
 
 interface Bench {
   readonly options: StoreBenchOptions
-  readonly subjects: readonly Subject[]
-  readonly rows: Row[]
+  readonly subjects: readonly BenchSubject[]
+  readonly rows: BenchRow[]
 }
 
 /** Runs the selected scenarios and prints the report. */
 export async function benchStore(options: StoreBenchOptions): Promise<void> {
   if (options.subjects?.some((label) => label.includes('etcd'))) requirePrograms('etcd')
-  const version = etcdVersion()
+  const version = installedEtcdVersion()
   const root = `${tmpdir()}/skedia-bench-${process.pid}`
   // The soak test starts its own cluster, with no others running.
   const isSoakAlone = options.only.every((name) => name === 'soak')
@@ -81,7 +81,7 @@ export async function benchStore(options: StoreBenchOptions): Promise<void> {
     ...(options.grpc && wants('skedia gRPC') ? [skedia.grpc()] : []),
     ...(version !== undefined && wants('etcd gRPC') ? [etcd.grpc()] : []),
   ]
-  const clusters = [...new Set<Cluster>(subjects.map(({ cluster }) => cluster))]
+  const clusters = [...new Set<MeasuredCluster>(subjects.map(({ cluster }) => cluster))]
   try {
     if (clusters.includes(skedia)) await skedia.open()
     if (clusters.includes(etcd)) await etcd.open()
@@ -121,13 +121,13 @@ const scenarios: Readonly<Record<ScenarioName, (bench: Bench) => Promise<void>>>
 }
 
 /** The first subject of each cluster: a cluster's data does not depend on the protocol. */
-function perCluster({ subjects }: Bench): readonly Subject[] {
+function perCluster({ subjects }: Bench): readonly BenchSubject[] {
   return subjects.filter(({ cluster }, i) => subjects.findIndex((other) => other.cluster === cluster) === i)
 }
 
 const warmUpSliceSeconds = 2
 const warmUpSlicesMax = 15
-const filled = new WeakSet<Cluster>()
+const filled = new WeakSet<MeasuredCluster>()
 
 async function ensureListed(bench: Bench): Promise<void> {
   for (const subject of perCluster(bench)) {
@@ -186,7 +186,7 @@ function note(results: Map<string, LoadResult[]>, subject: string, result: LoadR
   results.set(subject, [...(results.get(subject) ?? []), result])
 }
 
-function rowOf(what: string, subject: string, results: readonly LoadResult[]): Row {
+function rowOf(what: string, subject: string, results: readonly LoadResult[]): BenchRow {
   const sorted = [...results].sort((one, other) => one.perSecond - other.perSecond)
   const middle = sorted[sorted.length >> 1]
   return {
@@ -205,7 +205,7 @@ async function benchWatch(bench: Bench): Promise<void> {
   const { subjects, options } = bench
   const warmUp = { clients: 10, seconds: warmUpSliceSeconds }
   for (const subject of subjects) await settle(() => loadSubject(subject, 'watch', warmUp))
-  const found = new Map<Subject, FanOut[]>(subjects.map((subject) => [subject, []]))
+  const found = new Map<BenchSubject, FanOut[]>(subjects.map((subject) => [subject, []]))
   for (let round = 0; round < options.rounds; round += 1) {
     for (const [subject, rounds] of found) {
       await untilCalm()
@@ -267,7 +267,7 @@ async function benchSoak(bench: Bench): Promise<void> {
 }
 
 /** Prints each row immediately, so that an interrupted run still gives results. */
-function add(bench: Bench, row: Row): void {
+function add(bench: Bench, row: BenchRow): void {
   bench.rows.push(row)
   const values = row.rounds.map((each) => Math.round(each * 100) / 100).join(' ')
   const cpu = Object.entries(row.cpuUs ?? {}).map(([name, us]) => `${name} ${us.toFixed(1)}`)
@@ -276,8 +276,8 @@ function add(bench: Bench, row: Row): void {
   )
 }
 
-function report(options: StoreBenchOptions, found: Report): void {
-  console.log(`\n${options.markdown ? toMarkdown(found) : toText(found)}`)
+function report(options: StoreBenchOptions, found: BenchReport): void {
+  console.log(`\n${options.markdown ? toMarkdown(found) : reportAsText(found)}`)
   const stamp = new Date().toISOString().slice(0, 19).replaceAll(':', '')
   const path = options.out ?? `bench-results/store-${stamp}.json`
   mkdirSync('bench-results', { recursive: true })

@@ -2,7 +2,7 @@
  * A benchmark subject: a three-member cluster and a client protocol. All clusters run at once on the same
  * disk, but only one is under load at a time.
  */
-import type { Actor } from '../../../lib/faults/actions.ts'
+import type { FaultActor } from '../../../lib/faults/actions.ts'
 
 /** A process of a cluster. */
 export interface MemberProcess {
@@ -13,7 +13,7 @@ export interface MemberProcess {
   readonly clientPort: number
 }
 
-export interface Cluster extends Actor {
+export interface MeasuredCluster extends FaultActor {
   /** `skedia`, `etcd`. */
   readonly name: string
   readonly members: readonly MemberProcess[]
@@ -31,7 +31,7 @@ export interface KeyedValue {
 }
 
 /** Store operations over one protocol. Each call is one request, and rejects if it fails. */
-export interface Driver {
+export interface BenchDriver {
   /** `native`, `gRPC`. */
   readonly protocol: string
   put(key: string, value: Uint8Array): Promise<void>
@@ -50,10 +50,10 @@ export interface Driver {
 }
 
 /** A cluster under one protocol. */
-export interface Subject {
+export interface BenchSubject {
   /** `skedia native`, `skedia gRPC`, `etcd gRPC`. */
   readonly label: string
-  readonly cluster: Cluster
+  readonly cluster: MeasuredCluster
   /** A fresh client of all members. */
-  connect(): Promise<Driver>
+  connect(): Promise<BenchDriver>
 }

@@ -6,11 +6,11 @@ import t, { type Test } from 'tap'
 import { skipFile } from '../../../lib/platform/testing/skip.ts'
 import { testTimeoutMs } from '../cluster.ts'
 import { hasKubectl } from '../user.ts'
-import { Reader } from './reader.ts'
+import { ManualReader } from './reader.ts'
 
 if (!hasKubectl()) skipFile(t, 'needs kubectl')
 
-const reader = new Reader()
+const reader = new ManualReader()
 t.setTimeout(3 * testTimeoutMs)
 t.teardown(() => reader.close())
 

@@ -2,12 +2,12 @@
 import { cpSync } from 'node:fs'
 import t from 'tap'
 import { testTimeoutMs } from '../cluster.ts'
-import { Reader } from './reader.ts'
+import { ManualReader } from './reader.ts'
 
 t.setTimeout(3 * testTimeoutMs)
 
 t.test('checks, profiles and changes of members', { timeout: 3 * testTimeoutMs }, async (t) => {
-  const reader = new Reader()
+  const reader = new ManualReader()
   t.teardown(() => reader.close())
   await reader.open(t)
   // installation.nightly.test.ts runs the commands of the package managers.

@@ -17,7 +17,7 @@ export interface Prose {
   readonly failing?: RegExp
 }
 
-export class Reader {
+export class ManualReader {
   readonly terminal = new Terminal()
   /** The lines that export variables. Every command has a shell of its own, so they are repeated. */
   readonly #prelude = [

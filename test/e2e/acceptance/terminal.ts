@@ -7,7 +7,7 @@ import { dirname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { messageOf } from '../../../lib/platform/assert.ts'
-import { until } from '../../../harness/real/children.ts'
+import { pollUntil } from '../../../harness/real/children.ts'
 
 const installCommands: Readonly<Record<string, string>> = {
   npm: 'npm install --ignore-scripts --prefer-offline --no-audit --no-fund ./skedia-*.tgz',
@@ -76,7 +76,7 @@ export class Terminal {
       return expected.test(last)
     }
     try {
-      await until(`${script} printing ${expected}`, matches, { timeoutMs: 90_000, everyMs: 500 })
+      await pollUntil(`${script} printing ${expected}`, matches, { timeoutMs: 90_000, everyMs: 500 })
       return last
     } catch (cause) {
       const state = await this.run('kubectl get pods,events -o wide').catch(messageOf)

@@ -7,7 +7,7 @@ import t from 'tap'
 import { faults } from '../../../cli/exports/testing.ts'
 import { etcd, nats, postgres } from './databases.ts'
 import { requireLoopDisks } from './loop-devices.ts'
-import { type Deployed, deploy, runTrial, startWithDisks } from './trial.ts'
+import { type Deployed, deployDatabase, runDatabaseTrial, startWithDisks } from './trial.ts'
 
 requireLoopDisks(t)
 const timeout = 3_600_000
@@ -28,8 +28,8 @@ const cluster = await startWithDisks(nodes.length, [nats(1), postgres(), etcd])
 t.teardown(() => cluster.close())
 
 t.test('without a fault, no database loses a write', { timeout }, async (t) => {
-  for (const one of all) await deploy(cluster, one)
-  const tallies = await runTrial(cluster, all, { set: 'control', schedule: [] })
+  for (const one of all) await deployDatabase(cluster, one)
+  const tallies = await runDatabaseTrial(cluster, all, { set: 'control', schedule: [] })
   for (const { name } of all) t.equal(tallies[name]?.lost, 0, name)
 })
 
@@ -39,7 +39,7 @@ t.test('only those that do not sync lose writes, in nine runs of ten', { timeout
   )
   const losers: string[] = []
   for (const [index, schedule] of fc.sample(schedules, { seed: 1, numRuns: 20 }).entries()) {
-    const tallies = await runTrial(cluster, all, { set: `run${index}`, schedule })
+    const tallies = await runDatabaseTrial(cluster, all, { set: `run${index}`, schedule })
     t.comment(
       schedule.map(({ target, atMs }) => `${target} at ${atMs} ms`).join(', '),
       JSON.stringify(tallies),
@@ -54,10 +54,10 @@ t.test('only those that do not sync lose writes, in nine runs of ten', { timeout
 
 t.test('three replicas of NATS lose writes if they lose power together', { timeout }, async (t) => {
   const replicated = { name: 'replicated', database: nats(3), nodes, number: 14 }
-  await deploy(cluster, replicated)
+  await deployDatabase(cluster, replicated)
   const schedule = targets.map(
     (target) => ({ kind: 'power-cut', target, atMs: 1000, durationMs: 500 }) as const,
   )
-  const tallies = await runTrial(cluster, [replicated], { set: 'together', schedule })
+  const tallies = await runDatabaseTrial(cluster, [replicated], { set: 'together', schedule })
   t.ok(tallies['replicated']?.lost, JSON.stringify(tallies))
 })

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline'
 import type { ImageDescription } from '../../../kubelet/images/image-build.ts'
 import { debianImage, imageWith } from '../workloads/debian-images.ts'
 
-export interface Database {
+export interface DatabaseDefinition {
   readonly image: () => ImageDescription
   /** Serves clients on port 7000 and peers on 7001, with its data in /data. */
   readonly script: (self: string, replicas: readonly string[]) => string
@@ -21,7 +21,7 @@ export interface SetClient {
   read(): Promise<readonly string[]>
 }
 
-export const etcd: Database = {
+export const etcd: DatabaseDefinition = {
   image: () => debianImage('etcd'),
   script: (self, replicas) => `ETCD_UNSUPPORTED_ARCH=arm64 exec etcd --name ${self} --data-dir /data/etcd \
     --listen-client-urls http://0.0.0.0:7000 --advertise-client-urls http://${self}:7000 \
@@ -45,7 +45,7 @@ export const etcd: Database = {
 }
 
 /** A set is a JetStream stream in files, with a subject for each value. */
-export function nats(replicaCount: number): Database {
+export function nats(replicaCount: number): DatabaseDefinition {
   const clusterFlags = (replicas: readonly string[]) =>
     `--cluster_name c --cluster nats://0.0.0.0:7001 --routes ${replicas.map((one) => `nats://${one}:7001`).join()}`
   return {
@@ -81,7 +81,7 @@ export function nats(replicaCount: number): Database {
   }
 }
 
-export function postgres(flags = ''): Database {
+export function postgres(flags = ''): DatabaseDefinition {
   const version = readdirSync('/usr/lib/postgresql').at(-1)
   const home = `/usr/lib/postgresql/${version}`
   const share = `/usr/share/postgresql/${version}`

@@ -9,7 +9,7 @@ import { defined } from '../../../lib/platform/assert.ts'
 import { testTimeoutMs as timeout } from '../cluster.ts'
 import { etcd, nats } from './databases.ts'
 import { requireLoopDisks } from './loop-devices.ts'
-import { deploy, podWithClaim, runTrial, startWithDisks } from './trial.ts'
+import { deployDatabase, podWithClaim, runDatabaseTrial, startWithDisks } from './trial.ts'
 
 requireLoopDisks(t)
 t.setTimeout(3 * timeout)
@@ -57,9 +57,9 @@ t.test(
   async (t) => {
     const [before] = await nodeInfos()
     await inPod('a', 'echo unsynced >/data/kept')
-    for (const one of databases) await deploy(cluster, one)
+    for (const one of databases) await deployDatabase(cluster, one)
     const schedule = [{ kind: 'power-off', target: 'node/n1', ...now }] as const
-    t.has(await runTrial(cluster, databases, { set: 'control', schedule }), {
+    t.has(await runDatabaseTrial(cluster, databases, { set: 'control', schedule }), {
       nats: { lost: 0 },
       etcd: { lost: 0 },
     })
@@ -71,7 +71,7 @@ t.test(
 t.test('in a power cut NATS loses writes, and neither etcd nor another node does', { timeout }, async (t) => {
   await inPod('b', 'echo unsynced >/data/kept')
   const schedule = [{ kind: 'power-cut', target: 'node/n1', ...now }] as const
-  const tallies = await runTrial(cluster, databases, { set: 'writes', schedule })
+  const tallies = await runDatabaseTrial(cluster, databases, { set: 'writes', schedule })
   t.ok(tallies['nats']?.lost, JSON.stringify(tallies))
   t.equal(tallies['etcd']?.lost, 0)
   t.equal(await inPod('b', 'cat /data/kept'), 'unsynced\n')

@@ -6,18 +6,18 @@ import { writeLayout } from '../../../kubelet/images/image-build.ts'
 import { startCluster } from '../../../cluster/library/start-cluster.ts'
 import type { Cluster } from '../../../cluster/library/types.ts'
 import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
-import type { Database, SetClient } from './databases.ts'
+import type { DatabaseDefinition, SetClient } from './databases.ts'
 
 export interface Deployed {
   readonly name: string
-  readonly database: Database
+  readonly database: DatabaseDefinition
   /** One for each replica. */
   readonly nodes: readonly string[]
   /** Selects the addresses and ports. From 10 to 24. */
   readonly number: number
 }
 
-export interface Tally {
+export interface WriteCounts {
   readonly acknowledged: number
   readonly lost: number
 }
@@ -30,7 +30,7 @@ const warmUpWrites = 10
 
 export async function startWithDisks(
   nodes: number,
-  databases: readonly Pick<Database, 'image'>[],
+  databases: readonly Pick<DatabaseDefinition, 'image'>[],
 ): Promise<Cluster> {
   const layout = mkdtempSync(`${tmpdir()}/skedia-databases-`)
   try {
@@ -82,7 +82,7 @@ export function podWithClaim(
   ]
 }
 
-export async function deploy(cluster: Cluster, deployed: Deployed): Promise<void> {
+export async function deployDatabase(cluster: Cluster, deployed: Deployed): Promise<void> {
   const { database } = deployed
   const replicas = replicasOf(deployed)
   const addresses = replicas.map(({ clusterIP }) => clusterIP)
@@ -102,11 +102,11 @@ export async function deploy(cluster: Cluster, deployed: Deployed): Promise<void
 }
 
 /** By database. `set` must be a new name. A write is lost if no replica has it afterwards. */
-export async function runTrial(
+export async function runDatabaseTrial(
   cluster: Cluster,
   all: readonly Deployed[],
   { set, schedule }: { readonly set: string; readonly schedule: Schedule },
-): Promise<Readonly<Record<string, Tally>>> {
+): Promise<Readonly<Record<string, WriteCounts>>> {
   const read = async (deployed: Deployed) => {
     const reads = replicasOf(deployed).map(({ name, nodePort }) =>
       cluster.waitFor(`a read of ${name}`, () =>
@@ -163,7 +163,7 @@ function replicasOf({ name, nodes, number }: Deployed) {
 }
 
 async function withClient<T>(
-  database: Database,
+  database: DatabaseDefinition,
   { nodePort, set }: { readonly nodePort: number; readonly set: string },
   use: (client: SetClient, deadline: NodeJS.Timeout) => Promise<T>,
 ): Promise<T> {

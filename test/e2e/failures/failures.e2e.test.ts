@@ -7,12 +7,12 @@ import { namespaces } from '../../../lib/api/core/namespace.ts'
 import { portOf, processNamed, readClusterFile } from '../../../cluster/definition/cluster-file.ts'
 import { describeUntimed, type UntimedFault } from '../../../lib/faults/fault.ts'
 import { defined } from '../../../lib/platform/assert.ts'
-import { E2eCluster, parsed, testTimeoutMs } from '../cluster.ts'
-import { User } from '../user.ts'
+import { E2eCluster, parseJsonOutput, testTimeoutMs } from '../cluster.ts'
+import { E2eUser } from '../user.ts'
 import { FailureTrials } from './trials.ts'
 
 const cluster = new E2eCluster('failures', 16_000)
-const user = new User(cluster)
+const user = new E2eUser(cluster)
 const options = { timeout: testTimeoutMs }
 const limits = { holdMs: 0, boundMs: 120_000 }
 const directory = t.testdir({
@@ -86,7 +86,7 @@ void t.test(
     await user.createDeployment('web', 'skedia.local/web:1', 1)
     await user.rolledOut('web')
     const node = `${(await user.readyPodsOf('web'))[0]?.spec?.nodeName}`
-    t.match(parsed(await cluster.mustSkedia('kill', node, '--power-off', '--json')), {
+    t.match(parseJsonOutput(await cluster.mustSkedia('kill', node, '--power-off', '--json')), {
       resumedMs: { move: Number },
     })
     t.match(await user.readyPodsOf('web'), [{ spec: { nodeName: node === 'n1' ? 'n2' : 'n1' } }])

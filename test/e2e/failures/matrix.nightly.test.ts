@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
 import { describeUntimed } from '../../../lib/faults/fault.ts'
-import { type Failure, singleFailures } from '../../../lib/faults/matrix.ts'
+import { type CombinedFailure, singleFailures } from '../../../lib/faults/matrix.ts'
 import { skipFile } from '../../../lib/platform/testing/skip.ts'
 import { E2eCluster, testTimeoutMs } from '../cluster.ts'
 import { hasKubectl } from '../user.ts'
@@ -16,7 +16,7 @@ for (const program of ['cc', 'prlimit'])
 /** Only the simulation can make a sync fail. */
 const failures = singleFailures.filter((failure) => failure.every(({ kind }) => kind !== 'disk-error'))
 /** These failures are held for longer than every Lease duration and the grace period of a node. */
-const longFailures: readonly Failure[] = [
+const longFailures: readonly CombinedFailure[] = [
   [{ kind: 'hung-disk', target: 'follower' }],
   [{ kind: 'pause', target: 'a1' }],
 ]

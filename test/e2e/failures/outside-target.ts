@@ -1,14 +1,14 @@
 /**
- * The `Target` of a running cluster whose pauses, disk faults and resource limits come from outside, so that
- * the supervisor has to notice them by itself. The supervisor applies all other faults.
+ * The `InjectionTarget` of a running cluster whose pauses, disk faults and resource limits come from outside,
+ * so that the supervisor has to notice them by itself. The supervisor applies all other faults.
  */
 import { execFileSync } from 'node:child_process'
 import { rmSync, writeFileSync } from 'node:fs'
-import type { Target } from '../../../lib/faults/target.ts'
+import type { InjectionTarget } from '../../../lib/faults/target.ts'
 import { defined } from '../../../lib/platform/assert.ts'
 import { type E2eCluster, testTimeoutMs } from '../cluster.ts'
 
-export function outsideTarget(cluster: E2eCluster, supervisor: Target): Target {
+export function outsideTarget(cluster: E2eCluster, supervisor: InjectionTarget): InjectionTarget {
   const { processes } = cluster.platform
   return {
     resolve: (name) => supervisor.resolve(name),

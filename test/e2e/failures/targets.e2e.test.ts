@@ -1,6 +1,6 @@
 /** The targets of the commands, on local machines with simulated pods. */
 import t from 'tap'
-import { E2eCluster, parsed, testTimeoutMs } from '../cluster.ts'
+import { E2eCluster, parseJsonOutput, testTimeoutMs } from '../cluster.ts'
 
 const cluster = new E2eCluster('targets', 24_300)
 const limits = { timeout: testTimeoutMs }
@@ -24,7 +24,7 @@ void t.test(
       stderr: /nothing changed/,
     })
     t.match(await cluster.mustSkedia('heal', 'all', '--timeout', '60'), 'all faults undone')
-    t.match(parsed(await cluster.mustSkedia('heal', 'all', '--json')), { changed: false })
+    t.match(parseJsonOutput(await cluster.mustSkedia('heal', 'all', '--json')), { changed: false })
     const { leader } = await cluster.status()
     t.match(
       await cluster.mustSkedia('cut', `${leader}`, '--from', 'rest'),
@@ -47,7 +47,7 @@ void t.test('a check of the API powers off a whole machine', { ...limits }, asyn
     '--runs',
     `${cluster.dir}/runs`,
   ]
-  const { faults } = parsed<{ faults: readonly unknown[] }>(
+  const { faults } = parseJsonOutput<{ faults: readonly unknown[] }>(
     await cluster.mustSkedia('check', '--target', 'api', ...flags),
   )
   t.match(faults[3], { fault: { kind: 'power-off' }, targets: [/^n\d$/], evidence: /n\d took over/ })

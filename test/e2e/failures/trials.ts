@@ -3,7 +3,7 @@ import { readClusterFile } from '../../../cluster/definition/cluster-file.ts'
 import { progressOptionsOf } from '../../../cluster/observer/faults/probes.ts'
 import { supervisorTarget } from '../../../cluster/observer/faults/supervisor-target.ts'
 import { type ControlClient, requireControl } from '../../../cluster/supervisor/control-client.ts'
-import type { Failure } from '../../../lib/faults/matrix.ts'
+import type { CombinedFailure } from '../../../lib/faults/matrix.ts'
 import { Nemesis } from '../../../lib/faults/nemesis.ts'
 import { type ProgressVerdict, watchProgress } from '../../../lib/faults/progress/progress-oracle.ts'
 import { ProgressProbe } from '../../../lib/faults/progress/progress-probe.ts'
@@ -12,14 +12,14 @@ import { sleep } from '../../../lib/platform/clock.ts'
 import { type E2eCluster, testTimeoutMs } from '../cluster.ts'
 import { outsideTarget } from './outside-target.ts'
 
-export interface Limits {
+export interface TrialLimits {
   readonly holdMs: number
   readonly boundMs: number
   /**
    * A failure to inject first. The measured failure begins as soon as the processes of this earlier one
    * respond again.
    */
-  readonly after?: Failure
+  readonly after?: CombinedFailure
   /** Runs while the fault still lasts, with the name of its process. */
   readonly during?: (name: string) => Promise<unknown>
 }
@@ -38,7 +38,7 @@ export class FailureTrials {
     this.probe = new ProgressProbe(platform, progressOptionsOf(platform, found))
   }
 
-  async run(failure: Failure, limits: Limits): Promise<ProgressVerdict> {
+  async run(failure: CombinedFailure, limits: TrialLimits): Promise<ProgressVerdict> {
     const { probe, control } = this
     const { clock } = this.#cluster.platform
     const nemesis = this.#newNemesis()
@@ -66,7 +66,7 @@ export class FailureTrials {
   }
 
   /** Holds a failure for `durationMs`, without checking whether the cluster makes progress meanwhile. */
-  inflict(failure: Failure, durationMs: number): Promise<void> {
+  inflict(failure: CombinedFailure, durationMs: number): Promise<void> {
     return this.#newNemesis().during(failure, () => sleep(this.#cluster.platform.clock, durationMs))
   }
 

@@ -1,13 +1,13 @@
 /** A sample of `altered-hosts.nightly.test.ts`, and starts and purges that fail halfway. */
 import t from 'tap'
-import { programs } from '../../../lib/platform/host/programs.ts'
+import { hostPrograms } from '../../../lib/platform/host/programs.ts'
 import { nightly, skipFile } from '../../../lib/platform/testing/skip.ts'
 import { hasKubectl } from '../user.ts'
 import { type HostCase, onAlteredHost, terminalsWork, upFallsBack, upRefuses } from './altered-host.ts'
 
 if (!hasKubectl()) skipFile(t, 'needs kubectl')
 
-const applets = [...programs.filter(({ need }) => need === 'core').map(({ name }) => name), 'du', 'find']
+const applets = [...hostPrograms.filter(({ need }) => need === 'core').map(({ name }) => name), 'du', 'find']
 
 /** Makes a program fail when its arguments match a shell pattern. */
 const failing = (program: string, pattern: string): string => `

@@ -3,7 +3,7 @@
  * advice that works, and a purge leaves nothing. What a pod can do without is taken away in one cluster.
  */
 import t from 'tap'
-import { type Program, programs } from '../../../lib/platform/host/programs.ts'
+import { type HostProgram, hostPrograms } from '../../../lib/platform/host/programs.ts'
 import { skipFile } from '../../../lib/platform/testing/skip.ts'
 import { hasKubectl } from '../user.ts'
 import {
@@ -19,8 +19,8 @@ import {
 if (process.getuid?.() !== 0) skipFile(t, 'needs root')
 if (!hasKubectl()) skipFile(t, 'needs kubectl')
 
-const named = (...needs: readonly Program['need'][]): readonly string[] =>
-  programs.filter(({ need }) => needs.includes(need)).map(({ name }) => name)
+const named = (...needs: readonly HostProgram['need'][]): readonly string[] =>
+  hostPrograms.filter(({ need }) => needs.includes(need)).map(({ name }) => name)
 const optional = named('feature').filter((name) => name !== 'busybox')
 const capabilities =
   'chown dac_override fowner kill setgid setuid setpcap net_bind_service net_admin sys_chroot sys_admin mknod'.split(

@@ -7,9 +7,9 @@ import t from 'tap'
 import { fetchText } from '../../../lib/platform/connections/http-text.ts'
 import { createCa, createSelfSigned, issueCertificate } from '../../../lib/platform/node/certificates.ts'
 import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
-import { end, start, until, untilListening } from '../../../harness/real/children.ts'
+import { end, startChild, pollUntil, untilListening } from '../../../harness/real/children.ts'
 import { testTimeoutMs } from '../cluster.ts'
-import { kubeadmFlags, ports } from './flags.ts'
+import { kubeadmFlags, kubeadmPorts } from './flags.ts'
 
 t.setTimeout(testTimeoutMs)
 
@@ -27,7 +27,7 @@ const pair = await issueCertificate(ca, {
   usages: ['server', 'client'],
 })
 const accountKeys = generateKeyPairSync('rsa', { modulusLength: 2048 })
-const server = `https://127.0.0.1:${ports.api}`
+const server = `https://127.0.0.1:${kubeadmPorts.api}`
 const directory = t.testdir({
   'ca.crt': ca.certificate,
   'front-proxy-ca.crt': (await createCa({ commonName: 'front-proxy' })).certificate,
@@ -62,7 +62,7 @@ t.teardown(async () => {
 
 async function launch(command: keyof typeof flags, port: number, ...extra: readonly string[]): Promise<void> {
   const args = ['bin/skedia.js', command, ...flags[command].split(/\s+(?=--)/), ...extra]
-  const child = start({ path: process.execPath, args, name: `${command}-${port}`, directory })
+  const child = startChild({ path: process.execPath, args, name: `${command}-${port}`, directory })
   children.push(child)
   await untilListening(child, port)
 }
@@ -86,7 +86,7 @@ function get(port: number, path: string, token?: string) {
 }
 
 const waitFor = (path: string, expected: RegExp) =>
-  until(`${expected} in ${path}`, async () => expected.test((await call(path)).text), { everyMs: 200 })
+  pollUntil(`${expected} in ${path}`, async () => expected.test((await call(path)).text), { everyMs: 200 })
 
 async function tokenOf(namespace: string): Promise<string> {
   await waitFor(`/api/v1/namespaces/${namespace}/serviceaccounts/default`, /"uid"/)
@@ -95,15 +95,21 @@ async function tokenOf(namespace: string): Promise<string> {
 }
 
 t.test("a member's first response already lists its client URLs", async (t) => {
-  await launch('store', ports.client)
-  const url = `https://127.0.0.1:${ports.client}`
+  await launch('store', kubeadmPorts.client)
+  const url = `https://127.0.0.1:${kubeadmPorts.client}`
   t.match(JSON.parse((await call(`${url}/v3/cluster/member/list`, {})).text).members, [
     { name: 'cp', clientURLs: [url] },
   ])
 })
 
 t.test('every component starts and passes its health checks', async (t) => {
-  await launch('apiserver', ports.api, '--v=2', '--profiling=false', '--service-node-port-range=20000-20001')
+  await launch(
+    'apiserver',
+    kubeadmPorts.api,
+    '--v=2',
+    '--profiling=false',
+    '--service-node-port-range=20000-20001',
+  )
   await waitFor('/readyz', /^ok/)
   await Promise.all([
     launch('controller-manager', managerPort, `--secure-port=${managerPort}`),
@@ -150,7 +156,7 @@ t.test('a second scheduler with the same flags stays on standby', async (t) => {
   await launch('scheduler', standbyPort, `--secure-port=${standbyPort}`, '--leader-elect-retry-period=20ms')
   const token = await tokenOf('kube-system')
   const metrics = async () => (await get(standbyPort, '/metrics', token)).text
-  await until('100 requests', async () => /rest_client_requests_total\S+ \d{3}/.test(await metrics()), {
+  await pollUntil('100 requests', async () => /rest_client_requests_total\S+ \d{3}/.test(await metrics()), {
     everyMs: 200,
   })
   t.notMatch(await metrics(), /^leader_election_master_status\S+ 1/m)
@@ -192,7 +198,7 @@ t.test('NodePorts come from --service-node-port-range until it is full', async (
 t.test('the histograms that the usual dashboards use have samples', async (t) => {
   const responses = await Promise.all([
     call('/metrics'),
-    call(`http://127.0.0.1:${ports.storeMetrics}/metrics`),
+    call(`http://127.0.0.1:${kubeadmPorts.storeMetrics}/metrics`),
     call(`http://127.0.0.1:${proxyPort}/metrics`),
     get(schedulerPort, '/metrics', await tokenOf('kube-system')),
   ])

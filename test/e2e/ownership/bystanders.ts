@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import type { Test } from 'tap'
-import { sh, stateOf, type Workspace } from './workspace.ts'
+import { sh, processStateOf, type Workspace } from './workspace.ts'
 
 /** Scripts that make `$2` from `$1`. tar exits with 1 if a file changes while it is read. */
 export const copyScripts = {
@@ -27,7 +27,7 @@ const keptFiles = ['cluster.json', 'kubeconfig', 'pki/ca.key', 'run/supervisor.j
 
 export function observeBystander(workspace: Workspace, { dir, pids, observe }: Bystander): unknown {
   return {
-    processes: pids.map(stateOf),
+    processes: pids.map(processStateOf),
     files: keptFiles.map((name) => existsSync(`${dir}/${name}`) && readFileSync(`${dir}/${name}`, 'utf8')),
     hasData: existsSync(`${dir}/data/m1`),
     isListed: workspace.listed().includes(dir),

@@ -3,7 +3,7 @@ import { existsSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync
 import t from 'tap'
 import { testTimeoutMs } from '../cluster.ts'
 import { checkCommands, checkCopies, copyScripts, observeBystander } from './bystanders.ts'
-import { freezeAndKill, pidsOf, processes, sh, stateOf, until, Workspace } from './workspace.ts'
+import { freezeAndKill, pidsOf, processes, sh, processStateOf, waitUntil, Workspace } from './workspace.ts'
 
 const workspace = new Workspace()
 const original = `${workspace.root}/original`
@@ -39,7 +39,7 @@ void t.test('no command on a copy changes the original, running or dead', { ...o
   await freezeAndKill(pids, pids.slice(0, 2))
   await checkCopies(t, workspace, bystander)
   await workspace.mustSkedia(original, 'down')
-  t.same(new Set(pids.map(stateOf)), new Set(['gone']), 'the original still ends its own orphans')
+  t.same(new Set(pids.map(processStateOf)), new Set(['gone']), 'the original still ends its own orphans')
 })
 
 void t.test(
@@ -49,14 +49,14 @@ void t.test(
     const backups = `${workspace.root}/backups`
     await up(original, '--backup-every=1h', '--backup-keep=1', `--backup-dir=${backups}`)
     const backupNames = () => readdirSync(backups).filter((name) => name.endsWith('.tar'))
-    await until('the original has a backup', () => existsSync(backups) && backupNames().length === 1)
+    await waitUntil('the original has a backup', () => existsSync(backups) && backupNames().length === 1)
     const [first] = backupNames()
     await workspace.mustSkedia(original, 'down')
     copyOriginal()
     await up(original)
     const done = `${workspace.root}/hook`
     await up(copy, '--backup-every=1s', `--backup-hook=touch ${done}`)
-    await until('the copy has a backup', () => existsSync(done))
+    await waitUntil('the copy has a backup', () => existsSync(done))
     t.ok(existsSync(`${backups}/${first}`), "the copy's retention spares the backup of the original")
     t.same(workspace.listed(), [original, copy])
     await checkCommands(
@@ -73,7 +73,7 @@ void t.test('a link and a renamed directory are the cluster itself', { ...option
   let pids = pidsOf(original)
   symlinkSync(original, `${workspace.root}/link`)
   await workspace.mustSkedia(`${workspace.root}/link`, 'down')
-  t.same(new Set(pids.map(stateOf)), new Set(['gone']))
+  t.same(new Set(pids.map(processStateOf)), new Set(['gone']))
 
   await up(original)
   pids = pidsOf(original)
@@ -84,7 +84,7 @@ void t.test('a link and a renamed directory are the cluster itself', { ...option
   // Empty the record, so that only their labels identify the processes.
   writeFileSync(`${moved}/run/processes.json`, '[]')
   await workspace.mustSkedia(moved, 'down', '--purge')
-  t.same(new Set(pids.map(stateOf)), new Set(['gone']))
+  t.same(new Set(pids.map(processStateOf)), new Set(['gone']))
   t.same(workspace.listed(), [])
 })
 
@@ -95,16 +95,16 @@ void t.test(
     await up(original)
     const [supervisor = 0, watchdog = 0] = pidsOf(original)
     processes.kill(supervisor, 'SIGKILL')
-    await until('the watchdog takes over', () => pidsOf(original)[0] === watchdog)
+    await waitUntil('the watchdog takes over', () => pidsOf(original)[0] === watchdog)
     // This is the state of a supervisor that waits for its pods: it has the lock, and no control file.
     rmSync(`${original}/run/supervisor.json`)
     await freezeAndKill([watchdog], [])
     const second = workspace.mustSkedia(original, 'down')
-    await until('down has signalled the supervisor', () => stateOf(watchdog) !== 'frozen')
-    t.equal(stateOf(watchdog), 'running')
+    await waitUntil('down has signalled the supervisor', () => processStateOf(watchdog) !== 'frozen')
+    t.equal(processStateOf(watchdog), 'running')
     processes.kill(watchdog, 'SIGTERM')
     await second
-    t.equal(stateOf(watchdog), 'gone')
+    t.equal(processStateOf(watchdog), 'gone')
     t.match(sh('tail -n 1 "$1"/logs/supervisor.log', original), '"type":"stopped"')
   },
 )

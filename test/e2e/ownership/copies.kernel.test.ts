@@ -2,9 +2,9 @@
 import { existsSync, readFileSync } from 'node:fs'
 import t from 'tap'
 import { skipFile } from '../../../lib/platform/testing/skip.ts'
-import { parsed, testTimeoutMs } from '../cluster.ts'
+import { parseJsonOutput, testTimeoutMs } from '../cluster.ts'
 import { checkCommands, checkCopies, copyScripts } from './bystanders.ts'
-import { freezeAndKill, pidsOf, sh, stateOf, until, Workspace } from './workspace.ts'
+import { freezeAndKill, pidsOf, sh, processStateOf, waitUntil, Workspace } from './workspace.ts'
 
 if (process.getuid?.() !== 0) skipFile(t, 'needs root')
 
@@ -37,7 +37,7 @@ function hostResources(id: string): readonly string[] {
 async function bystanderWithPod(dir: string, id: string) {
   const isStarted = (pid: number) =>
     !sh('cat /proc/$1/cmdline 2>/dev/null || echo runc', `${pid}`).includes('runc')
-  await until('the pod runs', () => podPids(id).some(isStarted))
+  await waitUntil('the pod runs', () => podPids(id).some(isStarted))
   const mounts = () => sh('grep -cF "$1/nodes" /proc/self/mountinfo', dir)
   return { dir, pids: [...pidsOf(dir), ...podPids(id)], observe: () => [hostResources(id), mounts()] }
 }
@@ -47,7 +47,7 @@ void t.test(
   { ...options },
   async (t) => {
     await workspace.mustSkedia(original, 'up', '--detach', '--minimal', '--runtime=runc')
-    const { id } = parsed<{ id: string }>(readFileSync(`${original}/cluster.json`, 'utf8'))
+    const { id } = parseJsonOutput<{ id: string }>(readFileSync(`${original}/cluster.json`, 'utf8'))
     await workspace.mustSkedia(original, 'down')
     const early = `${root}/early`
     const successor = `${root}/successor`
@@ -64,7 +64,7 @@ void t.test(
     await freezeAndKill(pidsOf(original), pidsOf(original))
     t.match(await workspace.skedia(successor, 'up', '--detach'), refusal)
     await checkCommands(t, workspace, bystander, { dir: early, kind: 'a copy of the stopped cluster' })
-    t.equal(stateOf(bystander.pids.at(-1) ?? 0), 'running')
+    t.equal(processStateOf(bystander.pids.at(-1) ?? 0), 'running')
 
     await workspace.mustSkedia(original, 'down')
     await workspace.mustSkedia(successor, 'up', '--detach')

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSyn
 import { tmpdir } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
 import { createNodeProcesses } from '../../../lib/platform/node/processes.ts'
-import { type CommandResult, parsed } from '../cluster.ts'
+import { type CliResult, parseJsonOutput } from '../cluster.ts'
 
 export const processes = createNodeProcesses()
 
@@ -18,7 +18,7 @@ export class Workspace {
   }
   readonly #started = new Set<string>()
 
-  async skedia(dir: string, ...args: readonly string[]): Promise<CommandResult> {
+  async skedia(dir: string, ...args: readonly string[]): Promise<CliResult> {
     if (args[0] === 'up') this.#started.add(dir)
     const { code, stdout, stderr } = await processes.run({
       command: process.execPath,
@@ -30,7 +30,7 @@ export class Workspace {
     return { code: code ?? -1, stdout, stderr }
   }
 
-  async mustSkedia(dir: string, ...args: readonly string[]): Promise<CommandResult> {
+  async mustSkedia(dir: string, ...args: readonly string[]): Promise<CliResult> {
     const result = await this.skedia(dir, ...args)
     if (result.code !== 0) throw new Error(`skedia ${args.join(' ')}:\n${result.stdout}${result.stderr}`)
     return result
@@ -64,11 +64,11 @@ export function sh(script: string, ...args: readonly string[]): string {
 /** The supervisor first, then its watchdog and its other children. */
 export function pidsOf(dir: string): readonly number[] {
   const read = (name: string) => readFileSync(`${dir}/run/${name}.json`, 'utf8')
-  const children = parsed<readonly { pid: number }[]>(read('processes'))
-  return [parsed<{ pid: number }>(read('supervisor')), ...children].map(({ pid }) => pid)
+  const children = parseJsonOutput<readonly { pid: number }[]>(read('processes'))
+  return [parseJsonOutput<{ pid: number }>(read('supervisor')), ...children].map(({ pid }) => pid)
 }
 
-export function stateOf(pid: number): 'gone' | 'frozen' | 'running' {
+export function processStateOf(pid: number): 'gone' | 'frozen' | 'running' {
   const found = processes.find(pid)
   if (found === undefined) return 'gone'
   return found.state === 'T' ? 'frozen' : 'running'
@@ -77,12 +77,12 @@ export function stateOf(pid: number): 'gone' | 'frozen' | 'running' {
 /** Freezes all first, so that none can react to the end of another. */
 export async function freezeAndKill(frozen: readonly number[], killed: readonly number[]): Promise<void> {
   for (const pid of frozen) processes.kill(pid, 'SIGSTOP')
-  await until('the processes freeze', () => frozen.every((pid) => stateOf(pid) !== 'running'))
+  await waitUntil('the processes freeze', () => frozen.every((pid) => processStateOf(pid) !== 'running'))
   for (const pid of killed) processes.kill(pid, 'SIGKILL')
-  await until('the processes exit', () => killed.every((pid) => stateOf(pid) === 'gone'))
+  await waitUntil('the processes exit', () => killed.every((pid) => processStateOf(pid) === 'gone'))
 }
 
-export async function until(what: string, isReached: () => boolean): Promise<void> {
+export async function waitUntil(what: string, isReached: () => boolean): Promise<void> {
   const deadlineMs = performance.now() + 60_000
   while (!isReached()) {
     if (performance.now() > deadlineMs) throw new Error(`timed out waiting until ${what}`)

@@ -1,11 +1,11 @@
 /** Common workloads on two nodes with real containers. */
 import t, { type Test } from 'tap'
-import { manifest, Scenario, scenarioTimeout } from './scenario.ts'
+import { manifest, WorkloadScenario, scenarioTimeout } from './scenario.ts'
 
 t.setTimeout(2 * scenarioTimeout.timeout)
 
 void t.test('applications', { timeout: 2 * scenarioTimeout.timeout }, async (t) => {
-  const scenario = await Scenario.start(t, {
+  const scenario = await WorkloadScenario.start(t, {
     name: 'applications',
     basePort: 13_240,
     nodes: 2,
@@ -25,11 +25,11 @@ void t.test('applications', { timeout: 2 * scenarioTimeout.timeout }, async (t) 
     await t.test(name, { ...scenarioTimeout }, (t) => run(t, scenario))
 })
 
-function visit(scenario: Scenario, guest = ''): Promise<string> {
+function visit(scenario: WorkloadScenario, guest = ''): Promise<string> {
   return scenario.exec('visitor', `timeout 10 wget -qO- http://guestbook/?${guest}`)
 }
 
-async function databaseOnClaim(t: Test, scenario: Scenario): Promise<void> {
+async function databaseOnClaim(t: Test, scenario: WorkloadScenario): Promise<void> {
   await scenario.kubectl(`apply -f ${manifest('claim')}`)
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'redis' } }]
   await scenario.kubectl(
@@ -45,7 +45,7 @@ async function databaseOnClaim(t: Test, scenario: Scenario): Promise<void> {
   t.match(why, /n[12] +VolumeBinding +node\(s\)/, 'the volume kept it off the other node')
 }
 
-async function cronJob(t: Test, scenario: Scenario): Promise<void> {
+async function cronJob(t: Test, scenario: WorkloadScenario): Promise<void> {
   await scenario.kubectl(
     'create cronjob count --image=skedia.local/redis:1',
     '--schedule=* * * * *',
@@ -63,7 +63,7 @@ async function cronJob(t: Test, scenario: Scenario): Promise<void> {
   t.equal(await scenario.kubectl('get jobs -o name'), '')
 }
 
-async function denyingPolicy(t: Test, scenario: Scenario): Promise<void> {
+async function denyingPolicy(t: Test, scenario: WorkloadScenario): Promise<void> {
   const ping = () => scenario.exec('visitor', 'timeout 5 redis-cli -h redis ping || echo denied')
   await scenario.until(/PONG/, ping)
   await scenario.kubectl(`apply -f ${manifest('policy')}`)
@@ -74,7 +74,7 @@ async function denyingPolicy(t: Test, scenario: Scenario): Promise<void> {
   await scenario.until(/PONG/, ping)
 }
 
-async function chart(t: Test, scenario: Scenario): Promise<void> {
+async function chart(t: Test, scenario: WorkloadScenario): Promise<void> {
   await scenario.kubectl(`apply -f ${manifest('chart')}`)
   await scenario.rolledOut('statefulset/cache-master')
   const ask = (command: string) =>
@@ -93,7 +93,7 @@ async function chart(t: Test, scenario: Scenario): Promise<void> {
   t.match(await scenario.kubectl('get pvc data-cache-master-0'), /Bound/, 'the claim outlives the release')
 }
 
-async function autoscaler(t: Test, scenario: Scenario): Promise<void> {
+async function autoscaler(t: Test, scenario: WorkloadScenario): Promise<void> {
   await scenario.kubectl(`apply -f ${manifest('autoscaler')}`)
   await scenario.wait('hpa/worker', 'condition=ScalingActive')
   await scenario.kubectl(

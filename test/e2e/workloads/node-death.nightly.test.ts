@@ -1,13 +1,18 @@
 /** A StatefulSet with one etcd member on each of three nodes, while a node fails and returns. */
 import t from 'tap'
-import { manifest, Scenario, scenarioTimeout } from './scenario.ts'
+import { manifest, WorkloadScenario, scenarioTimeout } from './scenario.ts'
 
 const outOfService = 'node.kubernetes.io/out-of-service=nodeshutdown:NoExecute'
 
 t.setTimeout(scenarioTimeout.timeout)
 
 void t.test('a StatefulSet survives a node failure', { ...scenarioTimeout }, async (t) => {
-  const scenario = await Scenario.start(t, { name: 'node-death', basePort: 13_360, nodes: 3, image: 'etcd' })
+  const scenario = await WorkloadScenario.start(t, {
+    name: 'node-death',
+    basePort: 13_360,
+    nodes: 3,
+    image: 'etcd',
+  })
   if (scenario === undefined) return
   const { cluster } = scenario
   const put = (key: string) =>

@@ -2,7 +2,7 @@
 import type { Test } from 'tap'
 import { writeLayout } from '../../../kubelet/images/image-build.ts'
 import { E2eCluster } from '../cluster.ts'
-import { User } from '../user.ts'
+import { E2eUser } from '../user.ts'
 import { debianImage, type ImageName, imagePrograms } from './debian-images.ts'
 import { skip } from '../../../lib/platform/testing/skip.ts'
 
@@ -21,20 +21,20 @@ interface ScenarioOptions {
   readonly flags?: readonly string[]
 }
 
-export class Scenario {
+export class WorkloadScenario {
   readonly cluster: E2eCluster
-  readonly #user: User
+  readonly #user: E2eUser
 
   private constructor(cluster: E2eCluster) {
     this.cluster = cluster
-    this.#user = new User(cluster)
+    this.#user = new E2eUser(cluster)
   }
 
   /** The cluster is purged when `t` ends. Skips `t` and returns undefined if this machine cannot run it. */
   static async start(
     t: Test,
     { name, basePort, nodes, image, flags = [] }: ScenarioOptions,
-  ): Promise<Scenario | undefined> {
+  ): Promise<WorkloadScenario | undefined> {
     const cluster = new E2eCluster(name, basePort)
     const programs = ['kubectl', ...Object.values(imagePrograms[image])]
     if ((await cluster.run('which', programs)).code !== 0) {
@@ -57,7 +57,7 @@ export class Scenario {
     }
     await writeLayout(cluster.platform, `${cluster.dir}/layout`, [debianImage(image)])
     await cluster.mustSkedia('image', 'load', `${cluster.dir}/layout`)
-    const scenario = new Scenario(cluster)
+    const scenario = new WorkloadScenario(cluster)
     await scenario.until(/default/, () => scenario.kubectl('get serviceaccount default'))
     return scenario
   }

@@ -1,13 +1,13 @@
 /** A web tier reaches Redis by its Service name, and the scheduler explains its decisions. */
 import t from 'tap'
-import { parsed } from '../cluster.ts'
-import { manifest, Scenario, scenarioTimeout } from './scenario.ts'
+import { parseJsonOutput } from '../cluster.ts'
+import { manifest, WorkloadScenario, scenarioTimeout } from './scenario.ts'
 
 t.setTimeout(scenarioTimeout.timeout)
 
 void t.test('two tiers', { ...scenarioTimeout }, async (t) => {
   const flags = [`--scheduler-config=${manifest('scheduler')}`]
-  const scenario = await Scenario.start(t, {
+  const scenario = await WorkloadScenario.start(t, {
     name: 'two-tiers',
     basePort: 13_120,
     nodes: 1,
@@ -36,7 +36,7 @@ void t.test('two tiers', { ...scenarioTimeout }, async (t) => {
     /Decided by pack at .*n1 +NodeResourcesFit +Insufficient cpu/s,
   )
   t.match(await scenario.kubectl('get pod gated'), /SchedulingGated/)
-  t.match(parsed(await cluster.mustSkedia('why', 'pod/gated', '--json')), {
+  t.match(parseJsonOutput(await cluster.mustSkedia('why', 'pod/gated', '--json')), {
     gates: ['example.com/later'],
     recordedAt: undefined,
     explanation: { fitting: [{ node: 'n1' }] },

@@ -5,12 +5,12 @@ import { findChildren } from '../../../cluster/host/orphans.ts'
 import { defined, unreachable } from '../../../lib/platform/assert.ts'
 import { sleep } from '../../../lib/platform/clock.ts'
 import { propagationMs } from './model.ts'
-import { nowMs } from './oracle.ts'
+import { trafficNowMs } from './oracle.ts'
 import type { TrafficEvent } from './scenario.ts'
-import { commandTimeoutMs, type Site } from './site.ts'
-import { policyOf, visitorOf } from './workload.ts'
+import { commandTimeoutMs, type TrafficSite } from './site.ts'
+import { networkPolicyOf, visitorOf } from './workload.ts'
 
-export async function cause(site: Site, event: TrafficEvent): Promise<unknown> {
+export async function cause(site: TrafficSite, event: TrafficEvent): Promise<unknown> {
   switch (event.kind) {
     case 'rollout':
       await site.kubectl('rollout restart deployment/server deployment/ingress')
@@ -52,7 +52,7 @@ export async function cause(site: Site, event: TrafficEvent): Promise<unknown> {
  * Restarts processes. Unless `hasApi` is set, the apiservers are down meanwhile, and all traffic must work
  * again before they return.
  */
-async function restart(site: Site, names: readonly string[], hasApi: boolean): Promise<void> {
+async function restart(site: TrafficSite, names: readonly string[], hasApi: boolean): Promise<void> {
   const apiservers = processesOfKind(site.cluster, 'apiserver')
     .map(({ name }) => name)
     .join(' ')
@@ -85,14 +85,14 @@ async function restart(site: Site, names: readonly string[], hasApi: boolean): P
  * Starts two pods while the node's proxy is down. The proxy has never seen the NetworkPolicy that selects one
  * of them.
  */
-async function startPodsWithoutProxy(site: Site, node: string): Promise<void> {
+async function startPodsWithoutProxy(site: TrafficSite, node: string): Promise<void> {
   const proxy = node.replace('n', 'p')
-  const free = `free-${nowMs()}`
-  const jailed = `jailed-${nowMs()}`
+  const free = `free-${trafficNowMs()}`
+  const jailed = `jailed-${trafficNowMs()}`
   const to = defined(site.oracle.running('agent')[0]?.addresses[0], 'an agent')
   await site.skedia(`kill --no-measure ${proxy}`)
   await site.apply([
-    policyOf(jailed),
+    networkPolicyOf(jailed),
     visitorOf({ name: jailed, app: jailed, node, word: 'forbidden', to }),
     visitorOf({ name: free, app: free, node, word: 'allowed', to }),
   ])
@@ -109,7 +109,7 @@ async function startPodsWithoutProxy(site: Site, node: string): Promise<void> {
  * Upgrades the cluster. Published ports may fail only from the moment at which the forwarder `f1` is the next
  * process to restart.
  */
-async function upgrade(site: Site): Promise<void> {
+async function upgrade(site: TrafficSite): Promise<void> {
   const lastProxy = defined(pidOf(site, `p${site.network.nodes.length}`), 'the pid of a proxy')
   const done = site.skedia('upgrade')
   const isNext = site.until(
@@ -119,11 +119,11 @@ async function upgrade(site: Site): Promise<void> {
   await Promise.all([done, isNext.then(() => site.except('relay restarts', undefined, () => done))])
 }
 
-async function removeMachine(site: Site, node: string): Promise<void> {
+async function removeMachine(site: TrafficSite, node: string): Promise<void> {
   await site.kubectl(`drain ${node} --ignore-daemonsets --force`)
   await site.except('machine stops', node, async () => {
     const doomed = site.oracle.running().filter((pod) => pod.node === node)
-    for (const pod of doomed) pod.endedMs = nowMs()
+    for (const pod of doomed) pod.endedMs = trafficNowMs()
     await site.skedia(`node remove ${node}`)
   })
 }
@@ -132,16 +132,16 @@ async function removeMachine(site: Site, node: string): Promise<void> {
  * Powers off a machine. Meanwhile a pod on another machine leaves its Services but keeps answering, like a
  * database's former primary.
  */
-async function loseMachine(site: Site, node: string): Promise<void> {
+async function loseMachine(site: TrafficSite, node: string): Promise<void> {
   const former = site.oracle.running('server').find((pod) => pod.node !== node)
   await site.except('machine stops', node, async () => {
-    for (const pod of site.oracle.running()) if (pod.node === node) pod.endedMs = nowMs()
+    for (const pod of site.oracle.running()) if (pod.node === node) pod.endedMs = trafficNowMs()
     await site.skedia(`kill --power-off --no-measure ${node}`)
   })
   await site.except('machine is off', node, async () => {
     await observe(site, 3_000)
     if (former) {
-      former.withdrawnMs = nowMs()
+      former.withdrawnMs = trafficNowMs()
       await site.kubectl(`label pod ${former.name} member-`)
     }
     await observe(site, propagationMs + 3_000)
@@ -151,11 +151,11 @@ async function loseMachine(site: Site, node: string): Promise<void> {
 }
 
 /** Keeps a fault in place while the clients send. */
-function observe({ platform }: Site, durationMs: number): Promise<void> {
+function observe({ platform }: TrafficSite, durationMs: number): Promise<void> {
   return sleep(platform.clock, durationMs)
 }
 
-function pidOf({ platform, dir }: Site, name: string): number | undefined {
+function pidOf({ platform, dir }: TrafficSite, name: string): number | undefined {
   if (name === 'supervisor') return readControlFile(platform, dir)?.pid
   return findChildren(platform, dir, (child) => child.name === name)[0]?.pid
 }

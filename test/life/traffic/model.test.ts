@@ -1,13 +1,13 @@
 import t from 'tap'
-import { type Exception, type History, isLeak, judge, listingKey, type PodRun } from './model.ts'
-import type { Probe } from './records.ts'
+import { type Exception, type TrafficHistory, isLeak, judgeSample, listingKey, type PodRun } from './model.ts'
+import type { TrafficProbe } from './records.ts'
 import { sampleScenario } from './scenario.ts'
 
 const never = Number.POSITIVE_INFINITY
 
 /** `a` and `b` are ready throughout. `old` runs on, but has left the Service at 20 s. */
-function historyWith(...exceptions: Exception[]): History {
-  const history: History = { pods: new Map(), listings: new Map(), exceptions, failures: new Map() }
+function historyWith(...exceptions: Exception[]): TrafficHistory {
+  const history: TrafficHistory = { pods: new Map(), listings: new Map(), exceptions, failures: new Map() }
   for (const [id, untilMs] of Object.entries({ a: never, b: never, old: 20_000 })) {
     const times = { atMs: 0, endedMs: never, withdrawnMs: untilMs }
     const pod: PodRun = { kind: 'started', id, name: id, app: 'server', node: id, addresses: [id], ...times }
@@ -19,9 +19,13 @@ function historyWith(...exceptions: Exception[]): History {
 }
 
 /** Judges the second of two answers, at 30 s. */
-function verdict(changes: Partial<Probe>, answers: readonly string[], history = historyWith()): string {
+function verdict(
+  changes: Partial<TrafficProbe>,
+  answers: readonly string[],
+  history = historyWith(),
+): string {
   const path = { id: '', client: 'host', host: '', port: 0, service: 'web', scope: {} }
-  const probe: Probe = {
+  const probe: TrafficProbe = {
     ...path,
     way: 'published port',
     family: 'IPv4',
@@ -31,7 +35,7 @@ function verdict(changes: Partial<Probe>, answers: readonly string[], history = 
   }
   const sample = (startMs: number, answer?: string) =>
     ({ kind: 'sample', probe: '', port: 40_000, startMs, endMs: startMs, ...(answer && { answer }) }) as const
-  return judge(history, probe, sample(30_000, answers[1]), sample(28_000, answers[0])) ?? 'allowed'
+  return judgeSample(history, probe, sample(30_000, answers[1]), sample(28_000, answers[0])) ?? 'allowed'
 }
 
 void t.test('each rule refuses a history that breaks it', async (t) => {
@@ -65,7 +69,7 @@ void t.test('an exception covers only its own ways, node and time', async (t) =>
 })
 
 void t.test('a connection may fail like a recent one only if it has the same ports', async (t) => {
-  const after = (sourcePort: number, failedMs: number, way: Probe['way'] = 'NodePort') =>
+  const after = (sourcePort: number, failedMs: number, way: TrafficProbe['way'] = 'NodePort') =>
     verdict({ way, host: 'n1' }, ['a'], {
       ...historyWith(),
       failures: new Map([[`host ${sourcePort} TCP n1 0`, failedMs]]),
@@ -102,8 +106,20 @@ void t.test(
       history.pods.set('first', { ...pod, id: 'first', name: 'first', atMs: 0, endedMs: 28_000 })
       history.pods.set('next', { ...pod, id: 'next', name: 'next', atMs, endedMs: never })
       const path = { id: '', client: 'host', host: '', port: 0, scope: { app: 'ingress' } }
-      const probe: Probe = { ...path, way: 'published port', family: 'IPv4', protocol: 'TCP', flow: 'new' }
-      return judge(history, probe, { kind: 'sample', probe: '', port: 0, startMs: 30_000, endMs: 30_000 })
+      const probe: TrafficProbe = {
+        ...path,
+        way: 'published port',
+        family: 'IPv4',
+        protocol: 'TCP',
+        flow: 'new',
+      }
+      return judgeSample(history, probe, {
+        kind: 'sample',
+        probe: '',
+        port: 0,
+        startMs: 30_000,
+        endMs: 30_000,
+      })
     }
     t.match(withSuccessorAt(20_000), 'a request failed')
     t.equal(withSuccessorAt(24_000), undefined)
@@ -114,9 +130,9 @@ void t.test('a published hostPort has five seconds from the loss of a machine', 
   const history = historyWith({ kind: 'machine stops', node: 'a', fromMs: 20_000, untilMs: 24_000 })
   for (const pod of history.pods.values()) if (pod.node === 'a') pod.endedMs = 20_000
   const path = { id: '', client: 'host', host: '', port: 0, scope: {} }
-  const probe: Probe = { ...path, way: 'published port', family: 'IPv4', protocol: 'UDP', flow: 'new' }
+  const probe: TrafficProbe = { ...path, way: 'published port', family: 'IPv4', protocol: 'UDP', flow: 'new' }
   const failingAt = (startMs: number) =>
-    judge(history, probe, { kind: 'sample', probe: '', port: 0, startMs, endMs: startMs + 3_000 })
+    judgeSample(history, probe, { kind: 'sample', probe: '', port: 0, startMs, endMs: startMs + 3_000 })
   t.equal(failingAt(29_000), undefined)
   t.match(failingAt(29_001), 'a request failed')
 })

@@ -2,7 +2,7 @@
  * Says which pods may answer a request, and when it may fail. Pure, and independent of the proxy's code.
  * Every limit and exception here has a line in docs/guides/traffic.md.
  */
-import type { Probe, Received, Sample, Started } from './records.ts'
+import type { TrafficProbe, Received, TrafficSample, Started } from './records.ts'
 
 /**
  * The time allowed for a change of an EndpointSlice to affect the traffic, and for the host to notice a
@@ -19,7 +19,7 @@ const lostConnectionMs = 300_000
 const orphanMs = 103_000
 
 /** `untilMs` is infinite while it lasts. */
-export interface Span {
+export interface TrafficInterval {
   readonly fromMs: number
   untilMs: number
 }
@@ -32,21 +32,21 @@ export interface PodRun extends Omit<Started, 'addresses'> {
   withdrawnMs: number
 }
 
-export interface Exception extends Span {
+export interface Exception extends TrafficInterval {
   readonly kind: keyof typeof exceptions
   readonly node?: string | undefined
 }
 
-export interface History {
+export interface TrafficHistory {
   readonly pods: Map<string, PodRun>
   /** By `listingKey`, when an EndpointSlice had an address in that condition. */
-  readonly listings: Map<string, Span[]>
+  readonly listings: Map<string, TrafficInterval[]>
   readonly exceptions: Exception[]
   /** By `connectionKey`, when a request last failed. */
   readonly failures: Map<string, number>
 }
 
-type Covers = (probe: Probe, node: string | undefined, flowsPod: PodRun | undefined) => boolean
+type Covers = (probe: TrafficProbe, node: string | undefined, flowsPod: PodRun | undefined) => boolean
 
 /** The requests that an event may disturb, and for how long after its command has finished. */
 export const exceptions = {
@@ -70,7 +70,7 @@ export function listingKey(service: string, address: string, condition: 'ready' 
 }
 
 /** Conntrack knows a client by its address, which outlasts a restart of its container. */
-export function connectionKey({ pods }: History, probe: Probe, sample: Sample): string {
+export function connectionKey({ pods }: TrafficHistory, probe: TrafficProbe, sample: TrafficSample): string {
   const source = pods.get(probe.client)?.addresses[0] ?? probe.client
   return `${source} ${sample.port} ${probe.protocol} ${probe.host} ${probe.port}`
 }
@@ -79,19 +79,24 @@ export function connectionKey({ pods }: History, probe: Probe, sample: Sample): 
  * Whether a connection has the same ports as one that failed recently. Conntrack then mistakes it for the old
  * connection, and translates it in the same way.
  */
-function repeatsLostConnection(history: History, probe: Probe, sample: Sample): boolean {
+function repeatsLostConnection(history: TrafficHistory, probe: TrafficProbe, sample: TrafficSample): boolean {
   const isTranslated = ['cluster IP', 'NodePort', 'hostPort', 'load balancer'].includes(probe.way)
   const failedMs = history.failures.get(connectionKey(history, probe, sample)) ?? Number.NEGATIVE_INFINITY
   return isTranslated && probe.protocol === 'TCP' && sample.startMs < failedMs + orphanMs + lostConnectionMs
 }
 
 /** Returns the rule that `sample` breaks, if any. `previous` is the probe's sample before it. */
-export function judge(history: History, probe: Probe, sample: Sample, previous?: Sample): string | undefined {
+export function judgeSample(
+  history: TrafficHistory,
+  probe: TrafficProbe,
+  sample: TrafficSample,
+  previous?: TrafficSample,
+): string | undefined {
   if (probe.isForbidden) return undefined // The receiver is the witness, because a datagram needs no answer.
   const view = new View(history, probe, sample)
   const pod = history.pods.get(sample?.answer ?? '')
   const before = history.pods.get(previous?.answer ?? '')
-  if (sample.answer !== undefined && !(pod && isInScope(probe, pod))) return 'the wrong pod answered'
+  if (sample.answer !== undefined && !(pod && isInProbeScope(probe, pod))) return 'the wrong pod answered'
   const flowsPod = probe.flow === 'open' ? before : undefined
   const sinceMs = (before && previous?.startMs) ?? sample.startMs
   const isExcepted = history.exceptions.some(
@@ -113,7 +118,7 @@ export function judge(history: History, probe: Probe, sample: Sample, previous?:
 }
 
 /** A forbidden request reads `forbidden <the sender's node> …`. */
-export function isLeak({ pods, exceptions }: History, { id, text, atMs }: Received): boolean {
+export function isLeak({ pods, exceptions }: TrafficHistory, { id, text, atMs }: Received): boolean {
   const [word, from] = text.split(' ')
   const receiver = pods.get(id)
   // Servers are guarded by their ingress policy, and agents by the sender's egress policy.
@@ -124,24 +129,24 @@ export function isLeak({ pods, exceptions }: History, { id, text, atMs }: Receiv
   return word === 'forbidden' && !isFlushed
 }
 
-export function isInScope({ scope }: Probe, pod: PodRun): boolean {
+export function isInProbeScope({ scope }: TrafficProbe, pod: PodRun): boolean {
   const { id = pod.id, app = pod.app, node = pod.node } = scope
   return id === pod.id && app === pod.app && node === pod.node
 }
 
-function overlaps({ fromMs, untilMs }: Span, startMs: number, endMs: number): boolean {
+function overlaps({ fromMs, untilMs }: TrafficInterval, startMs: number, endMs: number): boolean {
   return fromMs <= endMs && startMs <= untilMs
 }
 
 /** The history as it concerns one request. */
 class View {
-  readonly #history: History
-  readonly #probe: Probe
-  readonly #sample: Sample
+  readonly #history: TrafficHistory
+  readonly #probe: TrafficProbe
+  readonly #sample: TrafficSample
   /** Every component that handled the request must have known of all changes up to this time. */
   readonly #knownMs: number
 
-  constructor(history: History, probe: Probe, sample: Sample) {
+  constructor(history: TrafficHistory, probe: TrafficProbe, sample: TrafficSample) {
     this.#history = history
     this.#probe = probe
     this.#sample = sample
@@ -223,10 +228,10 @@ class View {
   }
 
   #inScope(): readonly PodRun[] {
-    return [...this.#history.pods.values()].filter((pod) => isInScope(this.#probe, pod))
+    return [...this.#history.pods.values()].filter((pod) => isInProbeScope(this.#probe, pod))
   }
 
-  #spans(pod: PodRun, condition: 'ready' | 'serving'): readonly Span[] {
+  #spans(pod: PodRun, condition: 'ready' | 'serving'): readonly TrafficInterval[] {
     const { service, family } = this.#probe
     if (service === undefined) return [{ fromMs: pod.atMs, untilMs: pod.endedMs }]
     const address = pod.addresses[family === 'IPv4' ? 0 : 1] ?? ''

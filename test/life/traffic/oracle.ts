@@ -6,20 +6,31 @@ import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { machineMs } from '../../../lib/platform/node/clock.ts'
 import {
   connectionKey,
-  type History,
-  isInScope,
+  type TrafficHistory,
+  isInProbeScope,
   isLeak,
-  judge,
+  judgeSample,
   listingKey,
   type PodRun,
   propagationMs,
 } from './model.ts'
-import { type AgentRecord, planLineOf, type Probe, type Received, type Sample } from './records.ts'
+import {
+  type AgentRecord,
+  planLineOf,
+  type TrafficProbe,
+  type Received,
+  type TrafficSample,
+} from './records.ts'
 
-export const nowMs = (): number => Math.floor(machineMs())
+export const trafficNowMs = (): number => Math.floor(machineMs())
 
-export class Oracle {
-  readonly history: History = { pods: new Map(), listings: new Map(), exceptions: [], failures: new Map() }
+export class TrafficOracle {
+  readonly history: TrafficHistory = {
+    pods: new Map(),
+    listings: new Map(),
+    exceptions: [],
+    failures: new Map(),
+  }
   readonly received: Received[] = []
   /** Judged requests. `failed` includes those that the model allows to fail. */
   readonly counts = { answered: 0, failed: 0, refused: 0 }
@@ -29,10 +40,10 @@ export class Oracle {
   readonly #directory: string
   readonly #offsets = new Map<string, number>()
   readonly #plans = new Map<string, string>()
-  readonly #probes = new Map<string, Probe>()
-  readonly #latest = new Map<string, Sample>()
-  #current: readonly Probe[] = []
-  #unjudged: { readonly sample: Sample; readonly previous: Sample | undefined }[] = []
+  readonly #probes = new Map<string, TrafficProbe>()
+  readonly #latest = new Map<string, TrafficSample>()
+  #current: readonly TrafficProbe[] = []
+  #unjudged: { readonly sample: TrafficSample; readonly previous: TrafficSample | undefined }[] = []
 
   constructor(files: Files, directory: string) {
     this.#files = files
@@ -41,11 +52,11 @@ export class Oracle {
 
   running(app?: string): readonly PodRun[] {
     return [...this.history.pods.values()].filter(
-      (pod) => pod.endedMs > nowMs() && pod.app === (app ?? pod.app),
+      (pod) => pod.endedMs > trafficNowMs() && pod.app === (app ?? pod.app),
     )
   }
 
-  send(probes: readonly Probe[]): void {
+  send(probes: readonly TrafficProbe[]): void {
     this.#current = probes
     for (const probe of probes) this.#probes.set(probe.id, probe)
     for (const client of new Set(probes.map((probe) => probe.client))) {
@@ -84,12 +95,12 @@ export class Oracle {
     const { listings } = this.history
     for (const [key, spans] of listings) {
       const open = spans.find(({ untilMs }) => untilMs === Number.POSITIVE_INFINITY)
-      if (open && !listed.delete(key)) open.untilMs = nowMs()
+      if (open && !listed.delete(key)) open.untilMs = trafficNowMs()
     }
     for (const key of listed)
       listings.set(key, [
         ...(listings.get(key) ?? []),
-        { fromMs: nowMs(), untilMs: Number.POSITIVE_INFINITY },
+        { fromMs: trafficNowMs(), untilMs: Number.POSITIVE_INFINITY },
       ])
   }
 
@@ -101,7 +112,7 @@ export class Oracle {
     const pods = this.running()
     return this.#current
       .map((probe) => {
-        if (!pods.some((pod) => isInScope(probe, pod))) return undefined
+        if (!pods.some((pod) => isInProbeScope(probe, pod))) return undefined
         const { startMs = 0, answer, error } = this.#latest.get(probe.id) ?? {}
         const isNormal = (answer === undefined) === (hasPolicies && probe.isForbidden === true)
         return startMs > sinceMs && isNormal ? undefined : `${probe.id}: ${answer ?? error}`
@@ -112,7 +123,7 @@ export class Oracle {
   /**
    * Judges the requests whose circumstances are known by now. Returns one line for each kind of violation.
    */
-  violations(untilMs = nowMs() - propagationMs): readonly string[] {
+  violations(untilMs = trafficNowMs() - propagationMs): readonly string[] {
     const found = new Map<string, string[]>()
     const add = (rule: string, atMs: number, text: string): void => {
       const examples = found.get(rule) ?? []
@@ -125,7 +136,7 @@ export class Oracle {
       const probe = defined(this.#probes.get(sample.probe), 'the probe of a sample')
       const isJudged = sample.startMs > this.beganMs
       if (isJudged) this.counts[sample.answer ? 'answered' : probe.isForbidden ? 'refused' : 'failed'] += 1
-      const rule = isJudged ? judge(this.history, probe, sample, previous) : undefined
+      const rule = isJudged ? judgeSample(this.history, probe, sample, previous) : undefined
       if (sample.error && !probe.isForbidden)
         this.history.failures.set(connectionKey(this.history, probe, sample), sample.endMs)
       if (rule === undefined) continue

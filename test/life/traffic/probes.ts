@@ -2,10 +2,10 @@
 import type { Service } from '../../../lib/api/persisted.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import type { PodRun } from './model.ts'
-import type { Probe } from './records.ts'
-import { hostPorts, podPorts, protocols } from './workload.ts'
+import type { TrafficProbe } from './records.ts'
+import { workloadHostPorts, podPorts, probedProtocols } from './workload.ts'
 
-export interface Layout {
+export interface TrafficLayout {
   readonly pods: readonly PodRun[]
   /** Those of type LoadBalancer. */
   readonly services: readonly Service[]
@@ -14,14 +14,14 @@ export interface Layout {
 }
 
 /** `hosts` has an address for IPv4, and may have one for IPv6. `port` may differ by protocol. */
-type Path = Omit<Probe, 'id' | 'host' | 'port' | 'family' | 'protocol' | 'flow'> & {
+type Path = Omit<TrafficProbe, 'id' | 'host' | 'port' | 'family' | 'protocol' | 'flow'> & {
   readonly hosts: readonly string[]
   readonly port: number | readonly number[]
 }
 
 const headlessName = 'headless.default.svc.cluster.local.'
 
-export function probesOf(layout: Layout): readonly Probe[] {
+export function probesOf(layout: TrafficLayout): readonly TrafficProbe[] {
   const agents = layout.pods.filter((pod) => pod.app === 'agent')
   const servers = layout.pods.filter((pod) => pod.app === 'server')
   const direct = (client: PodRun, pod: PodRun | undefined, port: number): readonly Path[] => {
@@ -41,10 +41,10 @@ export function probesOf(layout: Layout): readonly Probe[] {
       },
       {
         ...{ client: 'bridge', via: agent.node, scope: { app: 'agent', node: agent.node } },
-        ...{ way: 'hostPort', hosts: layout.addressesOf(agent.node), port: hostPorts.agent },
+        ...{ way: 'hostPort', hosts: layout.addressesOf(agent.node), port: workloadHostPorts.agent },
       },
     ]),
-    ...Object.entries(hostPorts).map(
+    ...Object.entries(workloadHostPorts).map(
       ([app, port]): Path => ({
         client: 'host',
         way: 'published port',
@@ -57,7 +57,11 @@ export function probesOf(layout: Layout): readonly Probe[] {
   return paths.flatMap(variantsOf)
 }
 
-function pathsOf(layout: Layout, { metadata, spec, status }: Service, agents: readonly PodRun[]): Path[] {
+function pathsOf(
+  layout: TrafficLayout,
+  { metadata, spec, status }: Service,
+  agents: readonly PodRun[],
+): Path[] {
   const hasAffinity = spec.sessionAffinity === 'ClientIP'
   const common = {
     service: metadata.name,
@@ -91,11 +95,11 @@ function pathsOf(layout: Layout, { metadata, spec, status }: Service, agents: re
   ]
 }
 
-function variantsOf({ hosts, port: ports, ...path }: Path): readonly Probe[] {
+function variantsOf({ hosts, port: ports, ...path }: Path): readonly TrafficProbe[] {
   const flows = path.isForbidden ? (['new'] as const) : (['new', 'open'] as const)
   return hosts.flatMap((host, hostIndex) =>
-    protocols.flatMap((protocol, index) =>
-      flows.map((flow): Probe => {
+    probedProtocols.flatMap((protocol, index) =>
+      flows.map((flow): TrafficProbe => {
         const family = hostIndex === 0 ? 'IPv4' : 'IPv6'
         const port = typeof ports === 'number' ? ports : (ports[index] ?? 0)
         const to = `${path.way} of ${path.service ?? path.scope.id ?? path.scope.app}`

@@ -14,7 +14,7 @@ export type Way =
   | 'published port'
 
 /** A request that one client repeats. */
-export interface Probe {
+export interface TrafficProbe {
   readonly id: string
   /** The id of a pod, or `host`, or `bridge` for the client on the nodes' network. */
   readonly client: string
@@ -36,7 +36,15 @@ export interface Probe {
 }
 
 /** A line of the plan that `agent.c` reads. */
-export function planLineOf({ id, host, port, family, protocol, flow, isForbidden = false }: Probe): string {
+export function planLineOf({
+  id,
+  host,
+  port,
+  family,
+  protocol,
+  flow,
+  isForbidden = false,
+}: TrafficProbe): string {
   const flags = [family === 'IPv6', protocol === 'TCP', flow === 'open', isForbidden].map(Number)
   return `${host} ${port} ${flags.join(' ')} ${id}\n`
 }
@@ -53,7 +61,7 @@ export interface Started {
   readonly atMs: number
 }
 
-export interface Sample {
+export interface TrafficSample {
   readonly kind: 'sample'
   readonly probe: string
   /** The flow's source port. */
@@ -77,6 +85,6 @@ export interface Received {
 
 export type AgentRecord =
   | Started
-  | Sample
+  | TrafficSample
   | Received
   | { readonly kind: 'ended'; readonly id: string; readonly atMs: number }

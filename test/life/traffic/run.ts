@@ -3,17 +3,23 @@ import type { Test } from 'tap'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import type { UserMachine } from '../../e2e/host/user-machine.ts'
 import { cause } from './events.ts'
-import { nowMs } from './oracle.ts'
-import type { Scenario } from './scenario.ts'
-import { Site } from './site.ts'
+import { trafficNowMs } from './oracle.ts'
+import type { TrafficScenario } from './scenario.ts'
+import { TrafficSite } from './site.ts'
 
-export async function sendTrafficThrough(t: Test, machine: UserMachine, scenario: Scenario): Promise<void> {
-  const site = new Site(machine, scenario)
+export async function sendTrafficThrough(
+  t: Test,
+  machine: UserMachine,
+  scenario: TrafficScenario,
+): Promise<void> {
+  const site = new TrafficSite(machine, scenario)
   const { oracle } = site
   const check = (name: string, untilMs?: number): void => {
     const violations = oracle.violations(untilMs)
     for (const line of violations) t.comment(line)
-    t.equal(violations.length, 0, `${name}, until ${nowMs() - oracle.beganMs} ms`, { diagnostic: false })
+    t.equal(violations.length, 0, `${name}, until ${trafficNowMs() - oracle.beganMs} ms`, {
+      diagnostic: false,
+    })
   }
   t.comment(JSON.stringify({ services: scenario.services, policy: scenario.policy }))
   try {
@@ -34,7 +40,7 @@ export async function sendTrafficThrough(t: Test, machine: UserMachine, scenario
     t.comment(await site.kubectl('get pods -o wide --request-timeout=5s').catch(messageOf))
     throw error
   } finally {
-    check('the remaining requests', nowMs())
+    check('the remaining requests', trafficNowMs())
     t.comment(JSON.stringify(oracle.counts))
     await site.close()
   }

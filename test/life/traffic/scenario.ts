@@ -4,7 +4,7 @@ import { defined } from '../../../lib/platform/assert.ts'
 
 type TrafficPolicy = 'Cluster' | 'Local'
 
-export interface ServiceShape {
+export interface ServiceVariant {
   readonly external: TrafficPolicy
   readonly internal: TrafficPolicy
   readonly hasAffinity: boolean
@@ -21,17 +21,17 @@ export type TrafficEvent =
   | { readonly kind: 'drain' | 'lose-machine' | 'flush-node' | 'pods-without-proxy'; readonly node: string }
   | { readonly kind: 'restart'; readonly processes: readonly string[]; readonly hasApi: boolean }
 
-export interface Scenario {
+export interface TrafficScenario {
   /** For `skedia up`. */
   readonly flags: string
   readonly isRootless: boolean
-  readonly services: readonly ServiceShape[]
+  readonly services: readonly ServiceVariant[]
   readonly policy: PolicyShape
   readonly events: readonly TrafficEvent[]
 }
 
 /** Events are drawn from shuffled decks, so the first twenty include every kind. */
-export function sampleScenario(seed: number, count: number, isRootless: boolean): Scenario {
+export function sampleScenario(seed: number, count: number, isRootless: boolean): TrafficScenario {
   const service = (
     external: TrafficPolicy,
     hasAffinity: fc.Arbitrary<boolean>,

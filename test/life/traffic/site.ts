@@ -4,7 +4,7 @@ import { pods } from '../../../lib/api/core/pod.ts'
 import { services } from '../../../lib/api/core/service.ts'
 import { endpointSlices } from '../../../lib/api/discovery/endpoint-slice.ts'
 import { ApiError } from '../../../lib/api/meta/status.ts'
-import { type ApiClient, createApiClient, createInformers } from '../../../lib/client/index.ts'
+import { type ComponentClient, createApiClient, createInformers } from '../../../lib/client/index.ts'
 import {
   type ClusterFile,
   type ClusterNetwork,
@@ -21,9 +21,9 @@ import { stretchMs } from '../../../lib/platform/timeouts/slowdown.ts'
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import { type UserMachine, userId } from '../../e2e/host/user-machine.ts'
 import { type Exception, exceptions, propagationMs } from './model.ts'
-import { nowMs, Oracle } from './oracle.ts'
+import { trafficNowMs, TrafficOracle } from './oracle.ts'
 import { probesOf } from './probes.ts'
-import type { Scenario } from './scenario.ts'
+import type { TrafficScenario } from './scenario.ts'
 import { applicationOf, policiesOf, replicas, visitorOf } from './workload.ts'
 
 const pollMs = 250
@@ -32,10 +32,10 @@ const waitTimeoutMs = 90_000
 export const commandTimeoutMs = 400_000
 const visitMs = 8_000
 
-export class Site {
+export class TrafficSite {
   readonly platform: Platform = createNodePlatform({ component: 'traffic', logLevel: 'silent' })
-  readonly scenario: Scenario
-  readonly oracle: Oracle
+  readonly scenario: TrafficScenario
+  readonly oracle: TrafficOracle
   readonly dir: string
   /** How many have been created. */
   visitors = 0
@@ -43,14 +43,14 @@ export class Site {
   readonly #shared: string
   readonly #tasks = new TaskGroup((error) => this.platform.fatal(error))
   readonly #clients = new Map<string, ChildProcess>()
-  #api: ApiClient | undefined
+  #api: ComponentClient | undefined
 
-  constructor(machine: UserMachine, scenario: Scenario) {
+  constructor(machine: UserMachine, scenario: TrafficScenario) {
     this.#machine = machine
     this.scenario = scenario
     this.dir = `${realpathSync(scenario.isRootless ? machine.home : `${machine.home}/../root`)}/.local/state/skedia/skedia`
     this.#shared = `${machine.home}/shared`
-    this.oracle = new Oracle(this.platform.files, this.#shared)
+    this.oracle = new TrafficOracle(this.platform.files, this.#shared)
   }
 
   get cluster(): ClusterFile {
@@ -74,7 +74,7 @@ export class Site {
     await this.settle(false)
     await this.apply(policiesOf(this.scenario.policy, this.network))
     await this.settle()
-    this.oracle.beganMs = nowMs()
+    this.oracle.beganMs = trafficNowMs()
     this.#tasks.run('visitors', (signal) => this.#sendVisitors(api, signal))
   }
 
@@ -127,14 +127,14 @@ export class Site {
     node: string | undefined,
     action: () => Promise<unknown>,
   ): Promise<void> {
-    const exception = { kind, node, fromMs: nowMs(), untilMs: Number.POSITIVE_INFINITY }
+    const exception = { kind, node, fromMs: trafficNowMs(), untilMs: Number.POSITIVE_INFINITY }
     this.oracle.history.exceptions.push(exception)
     await action()
     const { limitMs } = exceptions[kind]
     // This part of the limit allows for work, such as starting a process, so it is stretched on a machine
     // that is short of CPU.
     const workMs = Math.min(limitMs, propagationMs)
-    exception.untilMs = nowMs() + limitMs - workMs + stretchMs(workMs, this.platform.clock.slowdown())
+    exception.untilMs = trafficNowMs() + limitMs - workMs + stretchMs(workMs, this.platform.clock.slowdown())
   }
 
   /** Waits until exactly the wanted pods run, and every probe has had its normal result since. */
@@ -145,9 +145,9 @@ export class Site {
         .filter(([app, count]) => this.oracle.running(app).length !== count)
         .map(([app, count]) => `${count} ${app}s`),
     )
-    const sinceMs = nowMs()
+    const sinceMs = trafficNowMs()
     await this.until(() => this.oracle.unsettled(sinceMs, hasPolicies))
-    for (const one of this.oracle.history.exceptions) one.untilMs = Math.min(one.untilMs, nowMs())
+    for (const one of this.oracle.history.exceptions) one.untilMs = Math.min(one.untilMs, trafficNowMs())
   }
 
   /** `missing` returns what is still awaited. */
@@ -155,15 +155,15 @@ export class Site {
     missing: () => readonly string[] | Promise<readonly string[]>,
     timeoutMs = waitTimeoutMs,
   ): Promise<void> {
-    for (const deadlineMs = nowMs() + timeoutMs; ; await sleep(this.platform.clock, pollMs)) {
+    for (const deadlineMs = trafficNowMs() + timeoutMs; ; await sleep(this.platform.clock, pollMs)) {
       const left = await missing()
       if (left.length === 0) return
-      if (nowMs() > deadlineMs)
+      if (trafficNowMs() > deadlineMs)
         throw new Error(`timed out waiting for ${left.length} conditions: ${left.slice(0, 8).join('; ')}`)
     }
   }
 
-  async #watch(): Promise<ApiClient> {
+  async #watch(): Promise<ComponentClient> {
     const { platform, oracle } = this
     const tls = clusterIdentity(platform.files, this.dir, 'admin')
     const http = platform.network.httpClient({ tls, connectTimeoutMs: 5_000 })
@@ -196,7 +196,7 @@ export class Site {
   }
 
   /** Unrelated pods come and go. Every second one is deleted by force, and so outlives its object. */
-  async #sendVisitors(api: ApiClient, signal: AbortSignal): Promise<void> {
+  async #sendVisitors(api: ComponentClient, signal: AbortSignal): Promise<void> {
     const client = api.resource(pods, 'default')
     const nodes = this.network.nodes.map(({ node }) => node)
     for (let count = 0; ; count += 1) {

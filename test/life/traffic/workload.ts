@@ -8,16 +8,16 @@
  */
 import type { ClusterNetwork } from '../../../cluster/definition/cluster-file.ts'
 import { propagationMs } from './model.ts'
-import type { PolicyShape, ServiceShape } from './scenario.ts'
+import type { PolicyShape, ServiceVariant } from './scenario.ts'
 
 /** Every pod listens on all three. */
 export const podPorts = { open: 7000, refusedByIngress: 7001, refusedByEgress: 7002 } as const
-export const hostPorts: Readonly<Record<string, number>> & { readonly agent: number } = {
+export const workloadHostPorts: Readonly<Record<string, number>> & { readonly agent: number } = {
   agent: 7100,
   ingress: 7101,
 }
 export const replicas = 3
-export const protocols = ['TCP', 'UDP'] as const
+export const probedProtocols = ['TCP', 'UDP'] as const
 const image = 'skedia.local/web:1'
 
 interface Surroundings {
@@ -26,7 +26,7 @@ interface Surroundings {
   readonly dns: string
 }
 
-export function applicationOf(shapes: readonly ServiceShape[], surroundings: Surroundings): object[] {
+export function applicationOf(shapes: readonly ServiceVariant[], surroundings: Surroundings): object[] {
   const workload = (kind: string, app: string, spec: object) => ({
     apiVersion: 'apps/v1',
     kind,
@@ -40,7 +40,7 @@ export function applicationOf(shapes: readonly ServiceShape[], surroundings: Sur
     spec: {
       selector: { member: 'server' },
       ipFamilyPolicy: 'RequireDualStack',
-      ports: protocols.map((protocol) => {
+      ports: probedProtocols.map((protocol) => {
         return { name: protocol.toLowerCase(), protocol, port, targetPort: podPorts.open }
       }),
       ...spec,
@@ -71,7 +71,7 @@ export function applicationOf(shapes: readonly ServiceShape[], surroundings: Sur
 
 export function policiesOf(shape: PolicyShape, { nodeCidr, ipv6 }: ClusterNetwork): object[] {
   const { open, refusedByIngress } = podPorts
-  const ports = protocols.map((protocol) => ({
+  const ports = probedProtocols.map((protocol) => ({
     protocol,
     ...{
       number: { port: open },
@@ -87,16 +87,18 @@ export function policiesOf(shape: PolicyShape, { nodeCidr, ipv6 }: ClusterNetwor
     pods: [...nodes, { podSelector: { matchLabels: { app: 'agent' } } }],
     namespace: [...nodes, { namespaceSelector: {} }],
   }[shape.peers]
-  const others = protocols.flatMap((protocol) => [53, refusedByIngress].map((port) => ({ protocol, port })))
+  const others = probedProtocols.flatMap((protocol) =>
+    [53, refusedByIngress].map((port) => ({ protocol, port })),
+  )
   return [
-    policyOf('server', { policyTypes: ['Ingress', 'Egress'], ingress: [{ from, ports }] }),
-    policyOf('agent', { policyTypes: ['Egress'], egress: [{ ports: [...ports, ...others] }] }),
-    policyOf('visitor'),
+    networkPolicyOf('server', { policyTypes: ['Ingress', 'Egress'], ingress: [{ from, ports }] }),
+    networkPolicyOf('agent', { policyTypes: ['Egress'], egress: [{ ports: [...ports, ...others] }] }),
+    networkPolicyOf('visitor'),
   ]
 }
 
 /** By default it denies all egress. */
-export function policyOf(app: string, spec: object = { policyTypes: ['Egress'] }): object {
+export function networkPolicyOf(app: string, spec: object = { policyTypes: ['Egress'] }): object {
   return {
     apiVersion: 'networking.k8s.io/v1',
     kind: 'NetworkPolicy',
@@ -140,9 +142,9 @@ function templateOf(app: string, { shared, dns }: Surroundings): object {
       })),
       ...Object.entries(values).map(([name, value]) => ({ name, value })),
     ],
-    ports: protocols.map((protocol) => ({
+    ports: probedProtocols.map((protocol) => ({
       ...{ name: protocol.toLowerCase(), protocol, containerPort: podPorts.open },
-      hostPort: hostPorts[app],
+      hostPort: workloadHostPorts[app],
     })),
     // A BestEffort pod would wait for seconds while other pods of its node start.
     resources: { requests: { cpu: app === 'server' ? '300m' : '100m' } },

@@ -8,7 +8,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import ts from 'typescript'
 import { criticalFiles } from './critical-files.ts'
 
-export interface Guard {
+export interface GuardClause {
   /** The file and the condition, so that it survives edits elsewhere. */
   readonly id: string
   readonly path: string
@@ -21,7 +21,7 @@ export interface Guard {
 
 export interface Mutant {
   readonly id: string
-  readonly guard: Guard
+  readonly guard: GuardClause
   /** Applied to the condition. It negates it, makes it false, or makes it true. */
   readonly operator: '!' | 'void' | '!void'
 }
@@ -29,7 +29,7 @@ export interface Mutant {
 const samplesPerCircle = 10
 
 /** The guards of all safety-critical files. */
-export function readGuards(): readonly Guard[] {
+export function readGuards(): readonly GuardClause[] {
   const paths = criticalFiles.flatMap((path) =>
     path.endsWith('/')
       ? readdirSync(path)
@@ -41,9 +41,9 @@ export function readGuards(): readonly Guard[] {
   return paths.flatMap((path) => guardsOf(path, readFileSync(path, 'utf8')))
 }
 
-export function guardsOf(path: string, source: string): readonly Guard[] {
+export function guardsOf(path: string, source: string): readonly GuardClause[] {
   const file = ts.createSourceFile(path, source, ts.ScriptTarget.Latest)
-  const guards: Guard[] = []
+  const guards: GuardClause[] = []
   const counts = new Map<string, number>()
   const visit = (node: ts.Node): void => {
     if (ts.isIfStatement(node)) {
@@ -62,7 +62,7 @@ export function guardsOf(path: string, source: string): readonly Guard[] {
   return guards
 }
 
-export function mutantsOf(guard: Guard): readonly Mutant[] {
+export function mutantsOf(guard: GuardClause): readonly Mutant[] {
   return [
     { id: `negate ${guard.id}`, guard, operator: '!' },
     { id: `remove ${guard.id}`, guard, operator: guard.isExit ? 'void' : '!void' },

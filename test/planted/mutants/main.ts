@@ -9,7 +9,7 @@ import { messageOf } from '../../../lib/platform/assert.ts'
 import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
 import { equivalents } from './equivalents.ts'
 import { drawSample, type Mutant, mutantsOf, readGuards } from './guards.ts'
-import { continueTrial, type Trial } from './trial.ts'
+import { continueTrial, type MutantTrial } from './trial.ts'
 
 const usage = `usage: npm run mutants -- [--sample K] [--size N] [--under DIR,…] [--seconds S] [--jobs J] [--state FILE] [PATTERN…]
 
@@ -30,7 +30,7 @@ interface Options extends Readonly<Record<'sample' | 'size' | 'seconds' | 'jobs'
 }
 
 interface State {
-  readonly trials: Record<string, Trial | undefined>
+  readonly trials: Record<string, MutantTrial | undefined>
 }
 
 /** @throws a usage message */
@@ -99,7 +99,7 @@ async function measure(sample: readonly Mutant[], options: Options): Promise<Sta
   return state
 }
 
-function describe({ id, guard }: Mutant, { cpuMs, seeds, isReached, caught }: Trial): string {
+function describe({ id, guard }: Mutant, { cpuMs, seeds, isReached, caught }: MutantTrial): string {
   const time = `${(cpuMs / 1000).toFixed(1)} s`
   const tried = Object.entries(seeds).map(([layer, count]) => `${count} ${layer} seeds`)
   const what = `${id}, line ${guard.line}`

@@ -2,14 +2,14 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { Processes } from '../../../lib/platform/processes.ts'
-import { type SeedResult, runBatch, WorkerError } from '../../../harness/sim/search/batch.ts'
+import { type SeedResult, runBatch, SearchWorkerError } from '../../../harness/sim/search/batch.ts'
 import { buildFocused } from '../../../harness/sim/search/focus/focused-build.ts'
-import { layers } from '../../../harness/sim/layers/catalog.ts'
+import { simLayers } from '../../../harness/sim/layers/catalog.ts'
 import { requireHeld, runWith } from '../hunt.ts'
 import { type Mutant, mutatedSource } from './guards.ts'
 import { hangSignal, overtimeSignal } from './watchdog.ts'
 
-export interface Trial {
+export interface MutantTrial {
   /** The CPU time of all its workers, including their start. */
   readonly cpuMs: number
   /** By layer, how many seeds have run. */
@@ -26,9 +26,9 @@ export interface Trial {
 export async function continueTrial(
   processes: Processes,
   mutant: Mutant,
-  before: Trial,
+  before: MutantTrial,
   cpuMsMax: number,
-): Promise<Trial> {
+): Promise<MutantTrial> {
   const { path, line } = mutant.guard
   const cpuMs = cpuMsMax - before.cpuMs
   const trial = { ...before, seeds: { ...before.seeds } }
@@ -39,7 +39,11 @@ export async function continueTrial(
   try {
     const source = mutatedSource(readFileSync(path, 'utf8'), mutant)
     const { focus } = await buildFocused([{ path, source, lines: [line] }], directory)
-    const next = layers.map(({ name }) => ({ name, base: String((before.seeds[name] ?? 0) + 1), stride: 1 }))
+    const next = simLayers.map(({ name }) => ({
+      name,
+      base: String((before.seeds[name] ?? 0) + 1),
+      stride: 1,
+    }))
     await runBatch(
       { processes, node: process.execPath, script: writeEntry(directory, cpuMs) },
       { work: { layers: next, cpuMs, focus }, shrinks: false, bails: true },
@@ -51,7 +55,7 @@ export async function continueTrial(
       },
     )
   } catch (error) {
-    if (!(error instanceof WorkerError)) throw error
+    if (!(error instanceof SearchWorkerError)) throw error
     if (error.signal === overtimeSignal) return { ...trial, cpuMs: cpuMsMax }
     const by = error.signal === hangSignal ? 'endless loop' : 'worker crash'
     return { ...trial, caught: { by, message: error.message.slice(0, 500) } }

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { kubernetesVersions } from '../../../lib/api/features.ts'
-import { featuresOf, startSkedia } from '../servers.ts'
+import { comparedFeaturesOf, startSkedia } from '../servers.ts'
 import { acceptedCalls } from './calls.ts'
 
 const ordered = '[bool] [int] [uint] [double] [string] [bytes] [timestamp] [duration]'
@@ -27,7 +27,7 @@ const recorded = (version: string) =>
 
 for (const version of kubernetesVersions)
   void t.test(`a new expression can make the same calls as in Kubernetes ${version}`, async (t) => {
-    await using server = await startSkedia(featuresOf(version))
+    await using server = await startSkedia(comparedFeaturesOf(version))
     const expected = version <= '1.34' ? recorded(version) : [...recorded('1.34'), ...since135]
     t.same((await acceptedCalls(server.send)).toSorted(), expected.toSorted())
   })

@@ -4,7 +4,7 @@
  * given each type in turn.
  */
 import { fieldOf, isArray, valueAt } from '../../../lib/api/meta/json.ts'
-import type { Send } from '../trials.ts'
+import type { SendRequest } from '../trials.ts'
 
 const functions = `
   add allowed asApproximateFloat asInteger base64.decode base64.encode bool bytes charAt check cidr compareTo
@@ -78,7 +78,7 @@ interface Call {
 }
 
 /** One line for each call that compiles, with the types that each argument can have: `_.f(_)⇥string⇥any`. */
-export async function acceptedCalls(send: Send): Promise<readonly string[]> {
+export async function acceptedCalls(send: SendRequest): Promise<readonly string[]> {
   const untyped = functions
     .trim()
     .split(/\s+/)
@@ -112,7 +112,7 @@ function textOf({ name, isMember, arity }: Call, position?: number, type = ''): 
 }
 
 /** Sends the expressions as the variables of admission policies. */
-async function compiling(send: Send, expressions: readonly string[]): Promise<ReadonlySet<string>> {
+async function compiling(send: SendRequest, expressions: readonly string[]): Promise<ReadonlySet<string>> {
   const accepted = new Set(expressions)
   for (let start = 0; start < expressions.length; start += batchMax) {
     const batch = expressions.slice(start, start + batchMax)

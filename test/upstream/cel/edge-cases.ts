@@ -1,14 +1,14 @@
 /**
  * Expressions that every recording begins with: everyday ones that Skedia once got wrong, and the cost limit.
  */
-import type { Schema } from '../../../lib/api/apiextensions/json-schema.ts'
+import type { CrdSchema } from '../../../lib/api/apiextensions/json-schema.ts'
 import { specificationDeviations } from '../../../lib/api/cel/deviations.fixture.ts'
 import type { RuleSubject } from './subjects.ts'
 
-const name: Schema = { type: 'string', maxLength: 63 }
-const numbers: Schema = { type: 'array', maxItems: 2300, items: { type: 'integer' } }
-const labels: Schema = { type: 'object', maxProperties: 8, additionalProperties: name }
-const item: Schema = { type: 'object', properties: { name, numbers, labels } }
+const name: CrdSchema = { type: 'string', maxLength: 63 }
+const numbers: CrdSchema = { type: 'array', maxItems: 2300, items: { type: 'integer' } }
+const labels: CrdSchema = { type: 'object', maxProperties: 8, additionalProperties: name }
+const item: CrdSchema = { type: 'object', properties: { name, numbers, labels } }
 const itemValue = { name: 'a', numbers: [2, 1, 2], labels: { a: 'b' } }
 
 export const edgeSubject: RuleSubject = {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { featuresOf, startSkedia } from '../servers.ts'
+import { comparedFeaturesOf, startSkedia } from '../servers.ts'
 
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
 const policies = '/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies'
@@ -43,8 +43,8 @@ const tolerated = [
 ] as const
 
 void t.test('a named release refuses what Kubernetes refuses, and a lenient cluster warns', async (t) => {
-  await using named = await startSkedia(featuresOf('1.36'))
-  await using lenient = await startSkedia(featuresOf('1.36', true))
+  await using named = await startSkedia(comparedFeaturesOf('1.36'))
+  await using lenient = await startSkedia(comparedFeaturesOf('1.36', true))
   for (const [path, object, reason] of tolerated) {
     t.match(await named.send('POST', `${path}?dryRun=All`, object), {
       status: 422,

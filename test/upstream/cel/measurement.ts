@@ -9,7 +9,7 @@ import { fromJson } from '../../../lib/api/cel/values.ts'
 import { resolveFeatures } from '../../../lib/api/features.ts'
 import type { RuleSubject } from './subjects.ts'
 
-export interface Measurement {
+export interface CelMeasurement {
   readonly expression: string
   /**
    * `=` and the value, `error`, `cost limit`, or `refused` if it does not compile. Absent if it was not run.
@@ -25,7 +25,7 @@ export interface Measurement {
 
 /** One line of a recording. */
 export interface MeasuredBatch extends RuleSubject {
-  readonly measurements: readonly Measurement[]
+  readonly measurements: readonly CelMeasurement[]
 }
 
 /** Above this, kube-apiserver says only that the limit is exceeded "more than 100x". */
@@ -40,7 +40,7 @@ export function revealingRule(expression: string): string {
   return `{'': true}[${expression}]`
 }
 
-export function resultOfError(message: string): Pick<Measurement, 'result' | 'message'> {
+export function resultOfError(message: string): Pick<CelMeasurement, 'result' | 'message'> {
   if (/actual cost limit exceeded|out of cost budget/.test(message)) return { result: 'cost limit' }
   const prefix = 'no such key: '
   return message.startsWith(`${prefix}=`)
@@ -48,7 +48,7 @@ export function resultOfError(message: string): Pick<Measurement, 'result' | 'me
     : { result: 'error', message }
 }
 
-export function measureSkedia({ schema, value }: RuleSubject, expression: string): Measurement {
+export function measureSkedia({ schema, value }: RuleSubject, expression: string): CelMeasurement {
   const ruled = { ...schema, 'x-kubernetes-validations': [{ rule: revealingRule(expression) }] }
   const [compiled] = compiledRules(ruled, false)
   const program = compiled?.program
@@ -95,12 +95,12 @@ const upstreamDefects: readonly (readonly [name: string, error: RegExp, expressi
   ],
 ]
 
-export function upstreamDefectOf({ message = '', expression }: Measurement): string | undefined {
+export function upstreamDefectOf({ message = '', expression }: CelMeasurement): string | undefined {
   return upstreamDefects.find(([, error, form]) => error.test(message) && form.test(expression))?.[0]
 }
 
 /** Names the first aspect in which two measurements differ. */
-export function differingAspect(recorded: Measurement, own: Measurement): string | undefined {
+export function differingAspect(recorded: CelMeasurement, own: CelMeasurement): string | undefined {
   if (recorded.result !== own.result) return 'result'
   if (!isSameEstimate(recorded.estimate, own.estimate)) return 'estimate'
   return recorded.cost === own.cost ? undefined : 'cost'

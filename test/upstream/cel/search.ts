@@ -2,13 +2,13 @@
 import { appendFileSync, readFileSync } from 'node:fs'
 import { trusted } from '../../../lib/api/meta/json.ts'
 import { seededRandom } from '../../../lib/platform/random.ts'
-import { startUpstream } from '../servers.ts'
+import { startUpstreamServer } from '../servers.ts'
 import { edgeCases, edgeSubject } from './edge-cases.ts'
 import { generateExpression } from './expressions.ts'
 import {
   differingAspect,
   type MeasuredBatch,
-  type Measurement,
+  type CelMeasurement,
   measureSkedia,
   upstreamDefectOf,
 } from './measurement.ts'
@@ -22,13 +22,13 @@ export interface CelDifference {
   readonly aspect: string
   /** Set if the difference is deliberate. */
   readonly upstreamDefect: string | undefined
-  readonly kubernetes: Measurement
-  readonly skedia: Measurement
+  readonly kubernetes: CelMeasurement
+  readonly skedia: CelMeasurement
 }
 
 /** Appends each batch to the file: a line with its subject, and then a line for each expression. */
 export async function recordExpressions(file: string, seed: number, count: number): Promise<void> {
-  await using server = await startUpstream('1.34')
+  await using server = await startUpstreamServer('1.34')
   const record = async (
     name: string,
     subject: RuleSubject,

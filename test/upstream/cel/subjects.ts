@@ -1,10 +1,10 @@
 /** Generates the schema and the value of `self` for a batch of expressions. */
-import type { Schema } from '../../../lib/api/apiextensions/json-schema.ts'
+import type { CrdSchema } from '../../../lib/api/apiextensions/json-schema.ts'
 import { pick, type Random } from '../../../lib/platform/random.ts'
 import { awkwardText } from './awkward-values.ts'
 
 export interface RuleSubject {
-  readonly schema: Schema
+  readonly schema: CrdSchema
   /** Without a value, rules are only compiled and estimated. */
   readonly value?: Readonly<Record<string, unknown>>
 }
@@ -12,17 +12,17 @@ export interface RuleSubject {
 /** Go iterates over a map in random order, so only this field, which has one entry, is a loop's range. */
 export const singleEntryField = 'single'
 
-function textSchema(random: Random): Schema {
+function textSchema(random: Random): CrdSchema {
   const maxLength = pick(random, [undefined, 40, 63, 253, 4096])
   return maxLength === undefined ? { type: 'string' } : { type: 'string', maxLength }
 }
 
-function listSchema(random: Random, items: Schema): Schema {
+function listSchema(random: Random, items: CrdSchema): CrdSchema {
   const maxItems = pick(random, [undefined, 8, 10, 16, 100, 2300])
   return { type: 'array', items, ...(maxItems === undefined ? {} : { maxItems }) }
 }
 
-function mapSchema(random: Random, additionalProperties: Schema): Schema {
+function mapSchema(random: Random, additionalProperties: CrdSchema): CrdSchema {
   const maxProperties = pick(random, [undefined, 4, 64])
   return { type: 'object', additionalProperties, ...(maxProperties === undefined ? {} : { maxProperties }) }
 }
@@ -44,7 +44,7 @@ function objectSubject(random: Random): RuleSubject {
   const text = (): string => awkwardText(random, 'text')
   const integer = (): number => pick(random, [0, 1, 2, 3, -1, 7, 1000])
   const some = <T>(item: () => T): T[] => Array.from({ length: pick(random, [0, 1, 3, 4, 8]) }, item)
-  const item: Schema = {
+  const item: CrdSchema = {
     type: 'object',
     required: ['name'],
     properties: {
@@ -55,7 +55,7 @@ function objectSubject(random: Random): RuleSubject {
     },
   }
   const itemValue = (): object => ({ name: text(), port: integer(), aliases: some(text) })
-  const fields: Readonly<Record<string, readonly [Schema, unknown]>> = {
+  const fields: Readonly<Record<string, readonly [CrdSchema, unknown]>> = {
     text: [textSchema(random), text()],
     namespace: [textSchema(random), text()],
     'a-b': [textSchema(random), text()],

@@ -8,13 +8,13 @@
  * The definition is written straight to etcd. Its rules then count as stored ones, which may be of any cost
  * and may call the functions that the release does not yet accept in new rules.
  */
-import type { Schema } from '../../../lib/api/apiextensions/json-schema.ts'
+import type { CrdSchema } from '../../../lib/api/apiextensions/json-schema.ts'
 import { fieldOf, isArray, valueAt } from '../../../lib/api/meta/json.ts'
 import { defined } from '../../../lib/platform/assert.ts'
-import { type Server, upstreamEtcdUrl } from '../servers.ts'
+import { type ServerUnderTest, upstreamEtcdUrl } from '../servers.ts'
 import {
   estimateMax,
-  type Measurement,
+  type CelMeasurement,
   measuredCostMax,
   resultOfError,
   revealingRule,
@@ -33,11 +33,11 @@ interface Cause {
 
 /** `name` must be new to this server. */
 export async function measureUpstream(
-  server: Server,
+  server: ServerUnderTest,
   name: string,
   subject: RuleSubject,
   expressions: readonly string[],
-): Promise<readonly Measurement[]> {
+): Promise<readonly CelMeasurement[]> {
   const compiling = new UpstreamProbe(server, `compiled${name}`, { schema: subject.schema }, expressions)
   await compiling.install()
   const measurements = [...(await compiling.estimates())]
@@ -57,23 +57,23 @@ export async function measureUpstream(
   return measurements
 }
 
-function rootSchema(properties: Readonly<Record<string, Schema>>): Schema {
+function rootSchema(properties: Readonly<Record<string, CrdSchema>>): CrdSchema {
   return { type: 'object', properties }
 }
 
-function withRules(schema: Schema, rules: readonly string[]): Schema {
+function withRules(schema: CrdSchema, rules: readonly string[]): CrdSchema {
   return { ...schema, 'x-kubernetes-validations': rules.map((rule) => ({ rule, message: 'probe' })) }
 }
 
 class UpstreamProbe {
-  readonly #server: Server
+  readonly #server: ServerUnderTest
   readonly #plural: string
   readonly #subject: RuleSubject
   readonly #expressions: readonly string[]
   /** How many ticks the budget pays for when no expression runs, by the length of the list of ticks. */
   readonly #idleTicks = new Map<number, number>()
 
-  constructor(server: Server, plural: string, subject: RuleSubject, expressions: readonly string[]) {
+  constructor(server: ServerUnderTest, plural: string, subject: RuleSubject, expressions: readonly string[]) {
     this.#server = server
     this.#plural = plural
     this.#subject = subject
@@ -148,14 +148,14 @@ class UpstreamProbe {
   }
 
   /** After the chosen expression, padding uses up most of the budget, and each tick then costs 1. */
-  #runningSchema(): Schema {
+  #runningSchema(): CrdSchema {
     const { schema, value } = this.#subject
     const rules = this.#expressions.map(revealingRule)
     // The schema has no type, so these rules are not compiled. They are included only so that they count as
     // stored rules.
     if (value === undefined)
       return rootSchema({ spec: withRules({ 'x-kubernetes-preserve-unknown-fields': true }, rules) })
-    const properties: Readonly<Record<string, Schema>> = {
+    const properties: Readonly<Record<string, CrdSchema>> = {
       ...schema.properties,
       chosen: { type: 'integer' },
       coarse: { type: 'string' },
@@ -170,7 +170,7 @@ class UpstreamProbe {
     return rootSchema({ spec: withRules({ ...schema, properties }, [...guarded, ...padding]) })
   }
 
-  async #causes(...request: Parameters<Server['send']>): Promise<readonly Cause[]> {
+  async #causes(...request: Parameters<ServerUnderTest['send']>): Promise<readonly Cause[]> {
     const { status, body } = await this.#server.send(...request)
     if (status === 200 || status === 201) return []
     const causes = valueAt(body, ['details', 'causes'])
@@ -182,8 +182,8 @@ class UpstreamProbe {
   }
 
   /** Adjusts the number of items that each rule applies to, until its factor has six decimals. */
-  async estimates(): Promise<readonly Measurement[]> {
-    const measured: Measurement[] = []
+  async estimates(): Promise<readonly CelMeasurement[]> {
+    const measured: CelMeasurement[] = []
     const pending = new Map(this.#expressions.map((_, index) => [index, 400_000]))
     while (pending.size > 0) {
       for (const [index, message] of await this.#verdicts(pending)) {
@@ -211,7 +211,7 @@ class UpstreamProbe {
   async #verdicts(itemCounts: ReadonlyMap<number, number>): Promise<ReadonlyMap<number, string>> {
     const groups = new Map<number, number[]>()
     for (const [index, items] of itemCounts) groups.set(items, [...(groups.get(items) ?? []), index])
-    const lists = [...groups].map(([maxItems, indexes]): [string, Schema] => {
+    const lists = [...groups].map(([maxItems, indexes]): [string, CrdSchema] => {
       const rules = indexes.map((index) => revealingRule(defined(this.#expressions[index], 'an expression')))
       return [`g${maxItems}`, { type: 'array', maxItems, items: withRules(this.#subject.schema, rules) }]
     })
@@ -233,7 +233,7 @@ class UpstreamProbe {
     return verdicts
   }
 
-  async run(index: number): Promise<Pick<Measurement, 'result' | 'message' | 'cost'>> {
+  async run(index: number): Promise<Pick<CelMeasurement, 'result' | 'message' | 'cost'>> {
     const narrow = await this.#create(index, narrowTicks)
     const outcome = resultOfError(narrow.error)
     if (!outcome.result?.startsWith('=')) return outcome

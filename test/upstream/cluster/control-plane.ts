@@ -1,10 +1,10 @@
 /** What scenarios need from a control plane, and the objects that they all share. */
 import type { KubeObject, Resource } from '../../../lib/api/kind.ts'
 import type { JsonObject } from '../../../lib/api/meta/json.ts'
-import type { ApiClient } from '../../../lib/client/index.ts'
+import type { ComponentClient } from '../../../lib/client/index.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
-import { edited } from '../../../harness/workloads/field-paths.ts'
-import { customKinds, resourceOf, sampleOf } from './manifests.ts'
+import { withFieldsSet } from '../../../harness/workloads/field-paths.ts'
+import { scenarioCustomKinds, resourceOf, scenarioSampleOf } from './manifests.ts'
 
 /** The release from which the transcripts are recorded. */
 export const recordedVersion = '1.34'
@@ -12,18 +12,20 @@ export const tickMs = 500
 /** Nodes send no heartbeats. A scenario sets their conditions itself. */
 export const nodeMonitor = { periodMs: 1000, graceMs: 86_400_000 }
 
-export interface ControlPlane {
+export interface TestControlPlane {
   readonly platform: Platform
-  readonly client: ApiClient
+  readonly client: ComponentClient
   /** Waits for about `tickMs`, and for longer if the controllers are behind. */
   tick(): Promise<void>
 }
 
 /** Call this before the controllers start, so that they discover the custom kinds at once. */
-export async function createSharedObjects(client: ApiClient): Promise<void> {
+export async function createSharedObjects(client: ComponentClient): Promise<void> {
   const create = (kind: string, name: string, fields: JsonObject) =>
-    client.resource(resourceOf(kind)).create(edited(sampleOf(resourceOf(kind), name, 'shared'), fields))
-  for (const kind of customKinds)
+    client
+      .resource(resourceOf(kind))
+      .create(withFieldsSet(scenarioSampleOf(resourceOf(kind), name, 'shared'), fields))
+  for (const kind of scenarioCustomKinds)
     await client.resource(resourceOf('CustomResourceDefinition')).create(definitionOf(kind))
   // If no node is ready, Kubernetes assumes that the control plane itself is cut off, and evicts nothing.
   await create('Node', 'shared', {})

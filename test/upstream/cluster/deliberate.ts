@@ -1,7 +1,7 @@
 /**
  * Where Skedia's controllers and scheduler differ on purpose. `docs/reference/differences.md` lists these.
  */
-import { absent, type Difference, differencesOf, type Transcript } from './transcript.ts'
+import { absent, type TranscriptDifference, transcriptDifferencesOf, type Transcript } from './transcript.ts'
 
 export interface Deliberate {
   readonly when: string
@@ -11,10 +11,10 @@ export interface Deliberate {
   /** Kubernetes' result varies, so the recorded transcripts may mask it. */
   readonly isRace?: boolean
   /** `history` holds the scenario's steps up to the difference. For `missed`, see `missedStep`. */
-  readonly explains: (difference: Difference, history: string, missed: string) => boolean
+  readonly explains: (difference: TranscriptDifference, history: string, missed: string) => boolean
 }
 
-export const deliberate: readonly Deliberate[] = [
+export const deliberateClusterDifferences: readonly Deliberate[] = [
   {
     when: 'The scheduler considers a pod',
     kubernetes: 'It logs the scores',
@@ -155,9 +155,9 @@ export const deliberate: readonly Deliberate[] = [
 export function unexplained(
   upstream: Transcript,
   skedia: Transcript,
-  rules = deliberate,
-): readonly Difference[] {
-  return differencesOf(upstream, skedia).filter((difference) => {
+  rules = deliberateClusterDifferences,
+): readonly TranscriptDifference[] {
+  return transcriptDifferencesOf(upstream, skedia).filter((difference) => {
     const history = upstream.steps.slice(0, difference.step + 1).join('\n')
     const missed = missedStep(upstream, skedia, difference)
     return !rules.some(({ explains }) => explains(difference, history, missed))
@@ -165,7 +165,7 @@ export function unexplained(
 }
 
 /** The step at which Skedia changed a value that Kubernetes has kept ever since. Empty if there is none. */
-function missedStep(upstream: Transcript, skedia: Transcript, { step, key }: Difference): string {
+function missedStep(upstream: Transcript, skedia: Transcript, { step, key }: TranscriptDifference): string {
   const valueAt = ({ snapshots }: Transcript, at: number): string | undefined => snapshots[at]?.get(key)
   for (let at = step; at > 0 && valueAt(upstream, at - 1) === valueAt(upstream, step); at -= 1)
     if (valueAt(skedia, at - 1) === valueAt(upstream, step)) return upstream.steps[at] ?? ''

@@ -1,11 +1,11 @@
 /** Generates scenarios: a subject with random settings, and a random sequence of things that happen to it. */
 import fc from 'fast-check'
-import type { Scenario } from './scenario.ts'
+import type { UpstreamScenario } from './scenario.ts'
 
 type Text = fc.Arbitrary<string>
 type Choice = string | number | Text
 
-export function generateScenarios(seed: number, count: number): readonly Scenario[] {
+export function generateClusterScenarios(seed: number, count: number): readonly UpstreamScenario[] {
   const subjects = oneOf(
     deployment,
     deployment,

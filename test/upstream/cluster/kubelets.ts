@@ -4,16 +4,16 @@ import { asKind } from '../../../lib/api/meta/as-kind.ts'
 import { isConflict, isInvalid, isNotFound } from '../../../lib/api/meta/status.ts'
 import type { ContainerState, PodStatus } from '../../../lib/api/types.ts'
 import { formatTime } from '../../../lib/platform/clock.ts'
-import type { ControlPlane } from './control-plane.ts'
-import type { Scope, Stored } from './scope.ts'
+import type { TestControlPlane } from './control-plane.ts'
+import type { ObjectScope, ScopedObject } from './scope.ts'
 
 export class Kubelets {
-  readonly #plane: ControlPlane
-  readonly #scope: Scope
+  readonly #plane: TestControlPlane
+  readonly #scope: ObjectScope
   /** The addresses of the pods that have been started, by uid. */
   readonly #addresses = new Map<string, string>()
 
-  constructor(plane: ControlPlane, scope: Scope) {
+  constructor(plane: TestControlPlane, scope: ObjectScope) {
     this.#plane = plane
     this.#scope = scope
   }
@@ -33,7 +33,7 @@ export class Kubelets {
    * `state` is ready, unready, unpullable, crashing, or exit-CODE. A pod that has ended stays as it is,
    * and so does one without a node, which no kubelet knows.
    */
-  async report(pod: Stored, state: string): Promise<void> {
+  async report(pod: ScopedObject, state: string): Promise<void> {
     const { client, platform } = this.#plane
     const { uid, name, namespace } = pod.metadata
     const { spec, status: before } = asKind('Pod', pod)
@@ -46,7 +46,7 @@ export class Kubelets {
       .patch(name, { metadata: { uid }, status }, { type: 'strategic', subresource: 'status' })
   }
 
-  async #advance(pod: Stored): Promise<void> {
+  async #advance(pod: ScopedObject): Promise<void> {
     const { uid, name, namespace, deletionTimestamp, deletionGracePeriodSeconds, finalizers } = pod.metadata
     const { spec } = asKind('Pod', pod)
     if (!this.#scope.find('Node', spec.nodeName ?? '')) return

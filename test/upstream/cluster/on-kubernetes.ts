@@ -5,17 +5,17 @@ import { tmpdir } from 'node:os'
 import { replicaSets } from '../../../lib/api/apps/replica-set.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
 import { asKind } from '../../../lib/api/meta/as-kind.ts'
-import { type ApiClient, createApiClient } from '../../../lib/client/index.ts'
+import { type ComponentClient, createApiClient } from '../../../lib/client/index.ts'
 import { sleep, withDeadline } from '../../../lib/platform/clock.ts'
 import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
 import { findKubeApiserver } from '../../e2e/kube-apiserver.ts'
 import { UpstreamPlane } from '../../processes/upstream-plane.ts'
-import { edited } from '../../../harness/workloads/field-paths.ts'
+import { withFieldsSet } from '../../../harness/workloads/field-paths.ts'
 import { createSharedObjects, nodeMonitor, recordedVersion, tickMs } from './control-plane.ts'
-import { resourceOf, sampleOf } from './manifests.ts'
+import { resourceOf, scenarioSampleOf } from './manifests.ts'
 import { playAll } from './player.ts'
-import type { Scenario } from './scenario.ts'
+import type { UpstreamScenario } from './scenario.ts'
 import type { Transcript } from './transcript.ts'
 
 const port = 21_020
@@ -27,7 +27,7 @@ export function findRecordedRelease(): string | undefined {
   return binary && execFileSync(binary, ['--version']).includes(`v${recordedVersion}.`) ? binary : undefined
 }
 
-export async function playOnKubernetes(scenarios: readonly Scenario[]): Promise<Transcript[]> {
+export async function playOnKubernetes(scenarios: readonly UpstreamScenario[]): Promise<Transcript[]> {
   if (scenarios.length === 0) return []
   const binary = findRecordedRelease()
   if (!binary) throw new Error(`this needs etcd and the servers of Kubernetes ${recordedVersion} on the PATH`)
@@ -80,11 +80,11 @@ export async function playOnKubernetes(scenarios: readonly Scenario[]): Promise<
  * A tick ends when the controller-manager has answered a change, and the scheduler has tried a pod. On a
  * busy machine ticks are therefore longer, and a cluster that is merely slow does not look settled.
  */
-async function startTicks({ clock }: Platform, client: ApiClient): Promise<() => Promise<void>> {
+async function startTicks({ clock }: Platform, client: ComponentClient): Promise<() => Promise<void>> {
   const kind = resourceOf('ReplicaSet')
   await client
     .resource(kind, 'default')
-    .create(edited(sampleOf(kind, 'probe', 'shared'), { 'spec.replicas': 0 }))
+    .create(withFieldsSet(scenarioSampleOf(kind, 'probe', 'shared'), { 'spec.replicas': 0 }))
   const sets = client.resource(replicaSets, 'default')
   const podClient = client.resource(pods, 'default')
   let count = 0
@@ -92,7 +92,7 @@ async function startTicks({ clock }: Platform, client: ApiClient): Promise<() =>
   const probe = async (signal: AbortSignal) => {
     count += 1
     const name = `probe-${count}`
-    await podClient.create(asKind('Pod', sampleOf(resourceOf('Pod'), name, 'nowhere')))
+    await podClient.create(asKind('Pod', scenarioSampleOf(resourceOf('Pod'), name, 'nowhere')))
     const { metadata } = await sets.patch('probe', { spec: { minReadySeconds: count } }, { type: 'merge' })
     do await sleep(clock, tickMs, signal)
     while (

@@ -12,7 +12,7 @@ import { simTokenKey, SimWorld } from '../../../lib/platform/sim/index.ts'
 import { startScheduler } from '../../../scheduler/index.ts'
 import { createSharedObjects, nodeMonitor, recordedVersion, tickMs } from './control-plane.ts'
 import { playAll } from './player.ts'
-import type { Scenario } from './scenario.ts'
+import type { UpstreamScenario } from './scenario.ts'
 import type { Transcript } from './transcript.ts'
 
 /** Far from the new year, when the sample CronJob is due. */
@@ -24,14 +24,14 @@ const timeoutMs = 3_600_000
  */
 const batchSize = 50
 
-export async function playOnSkedia(scenarios: readonly Scenario[], seed = 1n): Promise<Transcript[]> {
+export async function playOnSkedia(scenarios: readonly UpstreamScenario[], seed = 1n): Promise<Transcript[]> {
   const transcripts: Transcript[] = []
   for (let start = 0; start < scenarios.length; start += batchSize)
     transcripts.push(...(await playBatch(scenarios.slice(start, start + batchSize), seed)))
   return transcripts
 }
 
-async function playBatch(scenarios: readonly Scenario[], seed: bigint): Promise<Transcript[]> {
+async function playBatch(scenarios: readonly UpstreamScenario[], seed: bigint): Promise<Transcript[]> {
   const features = resolveFeatures({ version: recordedVersion, isLenient: false, gates: {} })
   const world = new ServerWorld(new SimWorld(seed, { startMs }))
   await world.start('a1', { features, admission: { disabled: ['ServiceAccount'] } })

@@ -1,14 +1,14 @@
 /** Plays many scenarios at once on one control plane. Each has its own namespace and nodes. */
 import { events } from '../../../lib/api/core/event.ts'
-import { parseTime } from '../../../lib/api/meta/time.ts'
+import { parseApiTime } from '../../../lib/api/meta/time.ts'
 import type { Event } from '../../../lib/api/types.ts'
 import { createInformers, type Informer } from '../../../lib/client/index.ts'
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
-import type { ControlPlane } from './control-plane.ts'
+import type { TestControlPlane } from './control-plane.ts'
 import { comparedKinds } from './manifests.ts'
-import { Run } from './run.ts'
-import type { Scenario } from './scenario.ts'
-import { Scope, scopeNameOf, type Stored } from './scope.ts'
+import { ClusterScenarioRun } from './run.ts'
+import type { UpstreamScenario } from './scenario.ts'
+import { ObjectScope, scopeNameOf, type ScopedObject } from './scope.ts'
 import type { Transcript } from './transcript.ts'
 
 /**
@@ -19,12 +19,15 @@ const startsPerTick = 2
 /** A controller writes its Events one at a time. If one arrives this late, more are waiting behind it. */
 const eventDelayMsMax = 2500
 
-export async function playAll(plane: ControlPlane, scenarios: readonly Scenario[]): Promise<Transcript[]> {
+export async function playAll(
+  plane: TestControlPlane,
+  scenarios: readonly UpstreamScenario[],
+): Promise<Transcript[]> {
   const { platform, client } = plane
   const tasks = new TaskGroup((error) => platform.fatal(error))
   const informers = createInformers(platform, client, tasks)
-  const scopes = new Map<string | undefined, Scope>()
-  const scopeOf = (object: Stored) => scopes.get(scopeNameOf(object))
+  const scopes = new Map<string | undefined, ObjectScope>()
+  const scopeOf = (object: ScopedObject) => scopes.get(scopeNameOf(object))
   for (const kind of comparedKinds)
     informers.for(kind).onChange({
       add: (object) => scopeOf(object)?.put(object),
@@ -38,8 +41,8 @@ export async function playAll(plane: ControlPlane, scenarios: readonly Scenario[
     const starts: (() => Promise<Transcript>)[] = []
     // All nodes come first, because each new one makes the scheduler retry the pods of other scenarios.
     for (const [index, scenario] of scenarios.entries()) {
-      const scope = new Scope(index)
-      const run = new Run({ ...plane, tick }, scope)
+      const scope = new ObjectScope(index)
+      const run = new ClusterScenarioRun({ ...plane, tick }, scope)
       scopes.set(scope.name, scope)
       await run.prepare()
       starts.push(() => run.play(scenario).finally(() => scopes.delete(scope.name)))
@@ -56,10 +59,10 @@ export async function playAll(plane: ControlPlane, scenarios: readonly Scenario[
 }
 
 /** Returns a tick that lasts until the controllers have caught up with their Events. */
-function afterLateEvents(plane: ControlPlane, informer: Informer<Event>): ControlPlane['tick'] {
+function afterLateEvents(plane: TestControlPlane, informer: Informer<Event>): TestControlPlane['tick'] {
   let lateCount = 0
   const observe = ({ lastTimestamp }: Event) => {
-    if (plane.platform.clock.wallMs() - (parseTime(lastTimestamp) ?? Infinity) > eventDelayMsMax)
+    if (plane.platform.clock.wallMs() - (parseApiTime(lastTimestamp) ?? Infinity) > eventDelayMsMax)
       lateCount += 1
   }
   informer.onChange({ add: observe, update: (_, event) => observe(event) })

@@ -2,19 +2,24 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { defined } from '../../../lib/platform/assert.ts'
-import { deliberate, unexplained } from './deliberate.ts'
+import { deliberateClusterDifferences, unexplained } from './deliberate.ts'
 import { playOnSkedia } from './on-skedia.ts'
 import { formatScenario } from './scenario.ts'
 import { findingOf, formatFinding } from './search.ts'
-import { readScenarios, topics, transcriptPath } from './topics.ts'
+import { readClusterScenarios, clusterTopics, transcriptPath } from './topics.ts'
 import { parseTranscripts } from './transcript.ts'
 
 const timeout = 600_000
-const recorded = topics().flatMap((topic) => parseTranscripts(readFileSync(transcriptPath(topic), 'utf8')))
+const recorded = clusterTopics().flatMap((topic) =>
+  parseTranscripts(readFileSync(transcriptPath(topic), 'utf8')),
+)
 t.setTimeout(timeout)
 
 void t.test('every scenario has been recorded as it is written', async (t) => {
-  t.strictSame(recorded.map(formatScenario), topics().flatMap(readScenarios).map(formatScenario))
+  t.strictSame(
+    recorded.map(formatScenario),
+    clusterTopics().flatMap(readClusterScenarios).map(formatScenario),
+  )
 })
 
 void t.test('the controllers and the scheduler do what those of Kubernetes did', { timeout }, async (t) => {
@@ -24,8 +29,8 @@ void t.test('the controllers and the scheduler do what those of Kubernetes did',
     const finding = findingOf(...pair)
     t.equal(finding && formatFinding(finding), undefined, pair[0].title)
   }
-  for (const rule of deliberate.filter(({ isRace }) => !isRace)) {
-    const others = deliberate.filter((other) => other !== rule)
+  for (const rule of deliberateClusterDifferences.filter(({ isRace }) => !isRace)) {
+    const others = deliberateClusterDifferences.filter((other) => other !== rule)
     t.ok(
       pairs.some((pair) => unexplained(...pair, others).length > 0),
       `a scenario shows the deliberate difference: ${rule.when}`,

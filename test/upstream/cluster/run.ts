@@ -3,13 +3,13 @@ import type { KubeObject } from '../../../lib/api/kind.ts'
 import type { JsonObject } from '../../../lib/api/meta/json.ts'
 import { ApiError, isConflict } from '../../../lib/api/meta/status.ts'
 import { unreachable } from '../../../lib/platform/assert.ts'
-import { edited } from '../../../harness/workloads/field-paths.ts'
-import type { ControlPlane } from './control-plane.ts'
+import { withFieldsSet } from '../../../harness/workloads/field-paths.ts'
+import type { TestControlPlane } from './control-plane.ts'
 import { Kubelets } from './kubelets.ts'
-import { parseFields, resourceOf, sampleOf } from './manifests.ts'
-import { parseStep, type Scenario, type Step } from './scenario.ts'
-import type { Scope } from './scope.ts'
-import { absent, changes, type Snapshot, type Transcript } from './transcript.ts'
+import { parseFields, resourceOf, scenarioSampleOf } from './manifests.ts'
+import { parseStep, type UpstreamScenario, type ScriptStep } from './scenario.ts'
+import type { ObjectScope } from './scope.ts'
+import { absent, changes, type FieldSnapshot, type Transcript } from './transcript.ts'
 
 /** Kubernetes' Job controller waits a second before it reacts, and so do its admission policies. */
 const quietTicks = 5
@@ -28,14 +28,14 @@ const retriedKinds = [
   'PodDisruptionBudget',
 ]
 
-export class Run {
-  readonly #plane: ControlPlane
-  readonly #scope: Scope
+export class ClusterScenarioRun {
+  readonly #plane: TestControlPlane
+  readonly #scope: ObjectScope
   readonly #kubelets: Kubelets
   readonly #refusals: string[] = []
   #retryCount = 0
 
-  constructor(plane: ControlPlane, scope: Scope) {
+  constructor(plane: TestControlPlane, scope: ObjectScope) {
     this.#plane = plane
     this.#scope = scope
     this.#kubelets = new Kubelets(plane, scope)
@@ -46,10 +46,10 @@ export class Run {
     await this.#attempt('apply Node/~a')
   }
 
-  async play({ title, steps }: Scenario): Promise<Transcript> {
+  async play({ title, steps }: UpstreamScenario): Promise<Transcript> {
     await this.#settle()
     const start = this.#scope.snapshot()
-    const snapshots: Snapshot[] = []
+    const snapshots: FieldSnapshot[] = []
     for (const [index, line] of steps.entries()) {
       const failure = await this.#attempt(line)
       // Take no snapshot before a `wait` step, because a timer is about to change the state.
@@ -87,7 +87,7 @@ export class Run {
   /** Returns the server's refusal, which is part of the transcript. */
   async #attempt(line: string): Promise<ApiError | undefined> {
     const text = this.#scope.expand(line).replace(/ref\((\w+)\/(.*?)\)/g, (_, kind, name) => {
-      const { apiVersion } = sampleOf(resourceOf(kind), name, '')
+      const { apiVersion } = scenarioSampleOf(resourceOf(kind), name, '')
       const uid = this.#scope.find(kind, name)?.metadata.uid ?? `${this.#scope.name}-${name}`
       return `apiVersion: ${apiVersion}, kind: ${kind}, name: ${name}, uid: ${uid}`
     })
@@ -100,7 +100,7 @@ export class Run {
     }
   }
 
-  async #perform({ verb, target, rest }: Step): Promise<unknown> {
+  async #perform({ verb, target, rest }: ScriptStep): Promise<unknown> {
     switch (verb) {
       case 'apply':
         return this.#write(target, parseFields(rest), 'update')
@@ -161,10 +161,10 @@ export class Run {
   async #write(target: string, fields: JsonObject, method: 'update' | 'updateStatus'): Promise<unknown> {
     const { resource, known, name, client } = this.#resolve(target, fields['metadata.namespace'])
     if (!known && method === 'update')
-      return client.create(edited(sampleOf(resource, name, this.#scope.name), fields))
+      return client.create(withFieldsSet(scenarioSampleOf(resource, name, this.#scope.name), fields))
     for (let attempt = 1; ; attempt += 1) {
       try {
-        return await client[method](edited(await client.get(name), fields))
+        return await client[method](withFieldsSet(await client.get(name), fields))
       } catch (error) {
         if (!isConflict(error) || attempt === attemptsMax) throw error
       }

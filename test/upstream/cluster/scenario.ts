@@ -14,19 +14,19 @@ const verbs = [
   'wait',
 ] as const
 
-export interface Scenario {
+export interface UpstreamScenario {
   readonly title: string
   /** One line each. */
   readonly steps: readonly string[]
 }
 
-export interface Step {
+export interface ScriptStep {
   readonly verb: (typeof verbs)[number]
   readonly target: string
   readonly rest: string
 }
 
-export function parseScenarios(text: string): readonly Scenario[] {
+export function parseScenarios(text: string): readonly UpstreamScenario[] {
   return sectionsOf(text).map(([title = '', ...steps]) => {
     steps.forEach(parseStep)
     return { title, steps }
@@ -41,13 +41,13 @@ export function sectionsOf(text: string): readonly (readonly string[])[] {
     .map((section) => section.split('\n').filter((line) => line !== '' && !line.startsWith('#')))
 }
 
-export function parseStep(line: string): Step {
+export function parseStep(line: string): ScriptStep {
   const [first, target = '', ...rest] = line.split(' ')
   const verb = verbs.find((known) => known === first)
   if (!verb) throw new Error(`cannot read the step "${line}": it must start with one of ${verbs.join(', ')}`)
   return { verb, target, rest: rest.join(' ') }
 }
 
-export function formatScenario({ title, steps }: Scenario): string {
+export function formatScenario({ title, steps }: UpstreamScenario): string {
   return `== ${title}\n${steps.join('\n')}\n`
 }

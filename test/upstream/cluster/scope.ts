@@ -9,9 +9,9 @@ import { fieldOf, isArray, isObject, trusted } from '../../../lib/api/meta/json.
 import type { Persisted } from '../../../lib/api/persisted.ts'
 import type { Event } from '../../../lib/api/types.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
-import type { Snapshot } from './transcript.ts'
+import type { FieldSnapshot } from './transcript.ts'
 
-export type Stored = Persisted<KubeObject>
+export type ScopedObject = Persisted<KubeObject>
 type Field = readonly [path: string, value: string]
 
 /** Bookkeeping of the server, what the harness reports as the kubelet, and templates, which the pods show. */
@@ -47,17 +47,17 @@ export function scopeNameOf(object: KubeObject): string | undefined {
   return /run\d{5}/.exec(`${namespace} ${name} ${fieldOf(object.spec, 'nodeName')}`)?.[0]
 }
 
-export class Scope {
+export class ObjectScope {
   /** The run's namespace, and the prefix of its cluster-scoped objects. */
   readonly name: string
   /** While true, deleted pods stay Terminating. */
   isHolding = false
-  readonly #objects = new Map<string, Stored>()
+  readonly #objects = new Map<string, ScopedObject>()
   /** The last version of every object that has existed, by uid. */
-  readonly #history = new Map<string, Stored>()
+  readonly #history = new Map<string, ScopedObject>()
   readonly #placeholders = new Map<string, string>()
   readonly #hashes = new Map<string, string>()
-  readonly #fields = new WeakMap<Stored, readonly Field[]>()
+  readonly #fields = new WeakMap<ScopedObject, readonly Field[]>()
   #changeCount = 0
 
   constructor(ordinal: number) {
@@ -69,7 +69,7 @@ export class Scope {
     return this.#changeCount
   }
 
-  put(object: Stored): void {
+  put(object: ScopedObject): void {
     const { uid, name, labels } = object.metadata
     this.#history.set(uid, object)
     if (object.kind === 'Event') return
@@ -92,19 +92,19 @@ export class Scope {
     return step.replaceAll('~', this.name).replace(/#(\d+)/g, (text, number) => hashes[number - 1] ?? text)
   }
 
-  remove({ kind, metadata }: Stored): void {
+  remove({ kind, metadata }: ScopedObject): void {
     this.#objects.delete(metadata.uid)
     if (kind !== 'Event') this.#changeCount += 1
   }
 
-  list(kind: string): readonly Stored[] {
+  list(kind: string): readonly ScopedObject[] {
     return [...this.#objects.values()].filter((object) => object.kind === kind)
   }
 
   /** Of several matches for a name that ends in `*`, every run chooses an equivalent one. */
-  find(kind: string, name: string): Stored | undefined {
+  find(kind: string, name: string): ScopedObject | undefined {
     if (!name.endsWith('*')) return this.list(kind).find(({ metadata }) => metadata.name === name)
-    const rankOf = (object: Stored) => {
+    const rankOf = (object: ScopedObject) => {
       const hasEnded = /Succeeded|Failed/.test(String(fieldOf(object.status, 'phase')))
       const isLeaving = object.metadata.deletionTimestamp !== undefined
       return [hasEnded, isLeaving, this.#titleOf(object), this.#fieldsOf(object).toSorted()].join()
@@ -114,7 +114,7 @@ export class Scope {
       .sort((a, b) => (rankOf(a) < rankOf(b) ? -1 : 1))[0]
   }
 
-  snapshot(): Snapshot {
+  snapshot(): FieldSnapshot {
     const values = new Map<string, string[]>()
     const add = (key: string, value: string) => values.set(key, [...(values.get(key) ?? []), value])
     for (const [uid, object] of this.#history) {
@@ -140,11 +140,11 @@ export class Scope {
     return new Map(Array.from(values, ([key, list]) => [key, tally(list)]))
   }
 
-  #titleOf({ kind, metadata }: Stored): string {
+  #titleOf({ kind, metadata }: ScopedObject): string {
     return this.#abstract(`${kind}/${metadata.name}`)
   }
 
-  #fieldsOf(object: Stored): readonly Field[] {
+  #fieldsOf(object: ScopedObject): readonly Field[] {
     const { generation } = object.metadata
     const fields =
       this.#fields.get(object) ??
@@ -207,8 +207,8 @@ export class Scope {
 }
 
 /** The scheduler rewrites its message about a pending pod whenever another scenario changes a node. */
-function differsOnlyInMessages(a: Stored, b: Stored): boolean {
-  const textOf = (object: Stored) =>
+function differsOnlyInMessages(a: ScopedObject, b: ScopedObject): boolean {
+  const textOf = (object: ScopedObject) =>
     JSON.stringify(object, (key, value) =>
       /^(message|resourceVersion|managedFields)$/.test(key) ? undefined : value,
     )

@@ -1,9 +1,9 @@
 import t from 'tap'
-import { generateScenarios } from './generator.ts'
+import { generateClusterScenarios } from './generator.ts'
 import { parseFields } from './manifests.ts'
-import { parseStep, type Scenario } from './scenario.ts'
-import { shrink } from './search.ts'
-import { differencesOf, formatTranscript, mergeRuns, parseTranscripts } from './transcript.ts'
+import { parseStep, type UpstreamScenario } from './scenario.ts'
+import { shrinkFindings } from './search.ts'
+import { transcriptDifferencesOf, formatTranscript, mergeRuns, parseTranscripts } from './transcript.ts'
 
 function runOf(...snapshots: Record<string, string>[]) {
   return {
@@ -20,7 +20,7 @@ void t.test('a transcript survives its text form', async (t) => {
 
 void t.test('only the values on which two runs disagree are masked', async (t) => {
   const upstream = mergeRuns(runOf({ a: '1', b: '1' }, { a: '1' }), runOf({ a: '2', b: '1' }, { a: '1' }))
-  t.strictSame(differencesOf(upstream, runOf({ a: '3', c: '1' }, { a: '3' })), [
+  t.strictSame(transcriptDifferencesOf(upstream, runOf({ a: '3', c: '1' }, { a: '3' })), [
     { step: 0, key: 'b', upstream: '1', skedia: '-' },
     { step: 0, key: 'c', upstream: '-', skedia: '1' },
     { step: 1, key: 'a', upstream: '1', skedia: '3' },
@@ -29,14 +29,14 @@ void t.test('only the values on which two runs disagree are masked', async (t) =
 
 void t.test('shrinking keeps only the steps that a difference needs', async (t) => {
   const differences = [{ step: 0, key: 'k', upstream: '1', skedia: '2' }]
-  const find = async (scenarios: readonly Scenario[]) =>
+  const find = async (scenarios: readonly UpstreamScenario[]) =>
     scenarios.filter(({ steps }) => /b.*d/.test(steps.join())).map((one) => ({ ...one, differences }))
-  const [shrunk] = await shrink([{ title: 'a', steps: ['a', 'b', 'c', 'd'], differences }], find)
+  const [shrunk] = await shrinkFindings([{ title: 'a', steps: ['a', 'b', 'c', 'd'], differences }], find)
   t.strictSame(shrunk?.steps, ['b', 'd'])
 })
 
 void t.test('generated scenarios can be read, and use every verb', async (t) => {
-  const steps = generateScenarios(1, 100).flatMap((scenario) => scenario.steps.map(parseStep))
+  const steps = generateClusterScenarios(1, 100).flatMap((scenario) => scenario.steps.map(parseStep))
   t.doesNotThrow(() => steps.map(({ rest }) => parseFields(rest)))
   t.equal(new Set(steps.map(({ verb }) => verb)).size, 10)
 })

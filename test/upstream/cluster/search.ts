@@ -1,21 +1,24 @@
 /** Finds the scenarios on which Skedia differs from Kubernetes, and shrinks them. */
 import { defined } from '../../../lib/platform/assert.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
-import { deliberate, unexplained } from './deliberate.ts'
+import { deliberateClusterDifferences, unexplained } from './deliberate.ts'
 import { playOnKubernetes } from './on-kubernetes.ts'
 import { playOnSkedia } from './on-skedia.ts'
-import { formatScenario, type Scenario } from './scenario.ts'
-import { type Difference, mergeRuns, type Transcript } from './transcript.ts'
+import { formatScenario, type UpstreamScenario } from './scenario.ts'
+import { type TranscriptDifference, mergeRuns, type Transcript } from './transcript.ts'
 
-export interface Finding extends Scenario {
+export interface DifferingScenario extends UpstreamScenario {
   /** The differences after the scenario's last step, which is the first step that has any. */
-  readonly differences: readonly Difference[]
+  readonly differences: readonly TranscriptDifference[]
 }
 
 /** How often Kubernetes plays a scenario, to tell what is certain from what is a race. */
 const runCount = 3
 
-export async function record(scenarios: readonly Scenario[], count = runCount): Promise<Transcript[]> {
+export async function recordTranscripts(
+  scenarios: readonly UpstreamScenario[],
+  count = runCount,
+): Promise<Transcript[]> {
   const runs = await playOnKubernetes(Array.from({ length: count }, () => scenarios).flat())
   return scenarios.map((_, index) =>
     runs.filter((__, at) => at % scenarios.length === index).reduce(mergeRuns),
@@ -23,12 +26,14 @@ export async function record(scenarios: readonly Scenario[], count = runCount): 
 }
 
 /** Further runs can only mask values, so only the scenarios that differ from the first run need them. */
-export async function findDifferences(scenarios: readonly Scenario[]): Promise<readonly Finding[]> {
+export async function findDifferingScenarios(
+  scenarios: readonly UpstreamScenario[],
+): Promise<readonly DifferingScenario[]> {
   const own = await playOnSkedia(scenarios)
-  const suspects = (await record(scenarios, 1))
+  const suspects = (await recordTranscripts(scenarios, 1))
     .map((upstream, index) => ({ upstream, skedia: defined(own[index], upstream.title) }))
     .filter(({ upstream, skedia }) => findingOf(upstream, skedia))
-  const repeats = await record(
+  const repeats = await recordTranscripts(
     suspects.map(({ upstream }) => upstream),
     runCount - 1,
   )
@@ -39,7 +44,11 @@ export async function findDifferences(scenarios: readonly Scenario[]): Promise<r
     .filter(isDefined)
 }
 
-export function findingOf(upstream: Transcript, skedia: Transcript, rules = deliberate): Finding | undefined {
+export function findingOf(
+  upstream: Transcript,
+  skedia: Transcript,
+  rules = deliberateClusterDifferences,
+): DifferingScenario | undefined {
   const all = unexplained(upstream, skedia, rules)
   const [first] = all
   return (
@@ -55,10 +64,10 @@ export function findingOf(upstream: Transcript, skedia: Transcript, rules = deli
  * Removes steps for as long as the same field still differs. A run takes a minute however many scenarios it
  * has, so each round tries all candidates at once, which fast-check's own shrinking cannot.
  */
-export async function shrink(
-  findings: readonly Finding[],
-  find = findDifferences,
-): Promise<readonly Finding[]> {
+export async function shrinkFindings(
+  findings: readonly DifferingScenario[],
+  find = findDifferingScenarios,
+): Promise<readonly DifferingScenario[]> {
   if (findings.length === 0) return []
   const candidates = findings.flatMap(({ title, steps }) =>
     steps
@@ -68,18 +77,18 @@ export async function shrink(
       .filter(isDefined),
   )
   const found = await find(candidates)
-  const smallerThan = ({ title, differences }: Finding) =>
+  const smallerThan = ({ title, differences }: DifferingScenario) =>
     found.find(
       (other) => other.title === title && other.differences.some(({ key }) => key === differences[0]?.key),
     )
   return [
     ...findings.filter((one) => !smallerThan(one)),
-    ...(await shrink(findings.map((one) => smallerThan(one)).filter(isDefined), find)),
+    ...(await shrinkFindings(findings.map((one) => smallerThan(one)).filter(isDefined), find)),
   ]
 }
 
 /** A scenario that can be added to a file as it is, with the differences as comments. */
-export function formatFinding(finding: Finding): string {
+export function formatFinding(finding: DifferingScenario): string {
   const comments = finding.differences.map(
     ({ key, upstream, skedia }) => `# ${key}\n#   Kubernetes: ${upstream}\n#   Skedia:     ${skedia}\n`,
   )

@@ -1,18 +1,18 @@
 /** The files of scenarios and of their transcripts. A topic has one of each. */
 import { readdirSync, readFileSync } from 'node:fs'
-import { directory } from './manifests.ts'
-import { parseScenarios, type Scenario } from './scenario.ts'
+import { clusterTestDirectory } from './manifests.ts'
+import { parseScenarios, type UpstreamScenario } from './scenario.ts'
 
-export function topics(): readonly string[] {
-  return readdirSync(`${directory}/scenarios`)
+export function clusterTopics(): readonly string[] {
+  return readdirSync(`${clusterTestDirectory}/scenarios`)
     .map((name) => name.replace('.txt', ''))
     .sort()
 }
 
-export function readScenarios(topic: string): readonly Scenario[] {
-  return parseScenarios(readFileSync(`${directory}/scenarios/${topic}.txt`, 'utf8'))
+export function readClusterScenarios(topic: string): readonly UpstreamScenario[] {
+  return parseScenarios(readFileSync(`${clusterTestDirectory}/scenarios/${topic}.txt`, 'utf8'))
 }
 
 export function transcriptPath(topic: string): string {
-  return `${directory}/transcripts/${topic}.txt`
+  return `${clusterTestDirectory}/transcripts/${topic}.txt`
 }

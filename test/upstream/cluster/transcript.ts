@@ -1,15 +1,15 @@
 /** What a scenario's objects were after each step, as values and as text. */
-import { type Scenario, sectionsOf } from './scenario.ts'
+import { type UpstreamScenario, sectionsOf } from './scenario.ts'
 
 /** Values by object and field, such as `Pod/a status.phase`. */
-export type Snapshot = ReadonlyMap<string, string>
+export type FieldSnapshot = ReadonlyMap<string, string>
 
-export interface Transcript extends Scenario {
+export interface Transcript extends UpstreamScenario {
   /** One for each step. */
-  readonly snapshots: readonly Snapshot[]
+  readonly snapshots: readonly FieldSnapshot[]
 }
 
-export interface Difference {
+export interface TranscriptDifference {
   readonly step: number
   readonly key: string
   readonly upstream: string
@@ -18,19 +18,22 @@ export interface Difference {
 
 export const absent = '-'
 /** Stands for a value on which two runs of Kubernetes disagree. */
-export const masked = '?'
+export const maskedValue = '?'
 
 /** Masks what differs between two runs of one scenario. */
 export function mergeRuns(first: Transcript, second: Transcript): Transcript {
   const snapshots = first.snapshots.map((snapshot, step) => {
     const merged = new Map(snapshot)
-    for (const key of changes(snapshot, second.snapshots[step]).keys()) merged.set(key, masked)
+    for (const key of changes(snapshot, second.snapshots[step]).keys()) merged.set(key, maskedValue)
     return merged
   })
   return { ...first, snapshots }
 }
 
-export function differencesOf(upstream: Transcript, skedia: Transcript): readonly Difference[] {
+export function transcriptDifferencesOf(
+  upstream: Transcript,
+  skedia: Transcript,
+): readonly TranscriptDifference[] {
   return upstream.snapshots
     .flatMap((snapshot, step) =>
       Array.from(changes(snapshot, skedia.snapshots[step]), ([key, value]) => ({
@@ -40,11 +43,11 @@ export function differencesOf(upstream: Transcript, skedia: Transcript): readonl
         skedia: value,
       })),
     )
-    .filter((difference) => difference.upstream !== masked)
+    .filter((difference) => difference.upstream !== maskedValue)
 }
 
 /** The new values of the keys that differ, in sorted order. */
-export function changes(before: Snapshot = new Map(), after: Snapshot = new Map()): Snapshot {
+export function changes(before: FieldSnapshot = new Map(), after: FieldSnapshot = new Map()): FieldSnapshot {
   const keys = [...new Set([...before.keys(), ...after.keys()])]
   return new Map(
     keys

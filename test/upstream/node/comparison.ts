@@ -10,23 +10,23 @@ import { createNodeFiles } from '../../../lib/platform/node/files.ts'
 import { isolatedArguments, runAddress } from '../../conformance/isolation.ts'
 import { recordedVersion } from '../cluster/control-plane.ts'
 import { findRecordedRelease } from '../cluster/on-kubernetes.ts'
-import { type Scenario, sectionsOf } from '../cluster/scenario.ts'
-import { type Finding, findingOf } from '../cluster/search.ts'
+import { type UpstreamScenario, sectionsOf } from '../cluster/scenario.ts'
+import { type DifferingScenario, findingOf } from '../cluster/search.ts'
 import { formatTranscript, mergeRuns, parseTranscripts, type Transcript } from '../cluster/transcript.ts'
-import { deliberate } from './deliberate.ts'
-import { generateScenarios } from './generator.ts'
-import { nodeName } from './run.ts'
+import { deliberateNodeDifferences } from './deliberate.ts'
+import { generateNodeScenarios } from './generator.ts'
+import { testNodeName } from './run.ts'
 
 const source = 'test/upstream/node'
 const run = promisify(execFile)
 
-export function topics(): readonly string[] {
+export function nodeTopics(): readonly string[] {
   return readdirSync(`${source}/scenarios`)
     .map((name) => basename(name, '.txt'))
     .sort()
 }
 
-export function readScenarios(topic: string): readonly Scenario[] {
+export function readNodeScenarios(topic: string): readonly UpstreamScenario[] {
   return sectionsOf(readFileSync(`${source}/scenarios/${topic}.txt`, 'utf8')).map(
     ([title = '', ...steps]) => ({ title, steps }),
   )
@@ -38,29 +38,29 @@ export function readTranscripts(topic: string): readonly Transcript[] {
 
 /** Plays each scenario twice, and masks what differs. */
 export async function recordNode(wanted: readonly string[]): Promise<void> {
-  const chosen = wanted.length > 0 ? wanted : topics()
-  const scenarios = chosen.flatMap(readScenarios)
+  const chosen = wanted.length > 0 ? wanted : nodeTopics()
+  const scenarios = chosen.flatMap(readNodeScenarios)
   const merged = paired(await record(scenarios), await record(scenarios)).map((pair) => mergeRuns(...pair))
   for (const topic of chosen)
     writeFileSync(
       `${source}/transcripts/${topic}.txt`,
-      merged.splice(0, readScenarios(topic).length).map(formatTranscript).join('\n'),
+      merged.splice(0, readNodeScenarios(topic).length).map(formatTranscript).join('\n'),
     )
 }
 
-export async function searchNode(seed: number, count: number): Promise<readonly Finding[]> {
-  const pairs = await replay(await record(generateScenarios(seed, count)))
-  return pairs.map((pair) => findingOf(...pair, deliberate)).filter(isDefined)
+export async function searchNode(seed: number, count: number): Promise<readonly DifferingScenario[]> {
+  const pairs = await replayTranscripts(await record(generateNodeScenarios(seed, count)))
+  return pairs.map((pair) => findingOf(...pair, deliberateNodeDifferences)).filter(isDefined)
 }
 
 type Pair = readonly [Transcript, Transcript]
 
 /** Returns each recording with what Skedia did. */
-export async function replay(recorded: readonly Transcript[]): Promise<readonly Pair[]> {
+export async function replayTranscripts(recorded: readonly Transcript[]): Promise<readonly Pair[]> {
   return paired(recorded, await play(recorded))
 }
 
-function record(scenarios: readonly Scenario[]): Promise<readonly Transcript[]> {
+function record(scenarios: readonly UpstreamScenario[]): Promise<readonly Transcript[]> {
   const binary = findRecordedRelease()
   if (!binary)
     throw new Error(
@@ -79,9 +79,9 @@ function paired(first: readonly Transcript[], second: readonly Transcript[]): re
 /** Gives both kubelets the same machine. Scenarios keep their hostPath volumes in `/run`. */
 const setup = `set -e
 umask 022
-echo ${nodeName} >/proc/sys/kernel/hostname
-echo ${nodeName} >"$0/hostname"
-printf '127.0.0.1 localhost\\n${runAddress} ${nodeName}\\n' >"$0/hosts"
+echo ${testNodeName} >/proc/sys/kernel/hostname
+echo ${testNodeName} >"$0/hostname"
+printf '127.0.0.1 localhost\\n${runAddress} ${testNodeName}\\n' >"$0/hosts"
 for file in hosts hostname; do [ ! -e /etc/$file ] || mount --bind "$0/$file" /etc/$file; done
 for path in /run /var/log; do mount -t tmpfs -o mode=755 tmpfs $path; done
 exec env -i PATH="$PATH" HOME="$0" TZ=UTC KUBECONFIG="$0/apiserver/kubeconfig" "$@"`

@@ -2,7 +2,7 @@
 import type { Deliberate } from '../cluster/deliberate.ts'
 import { absent } from '../cluster/transcript.ts'
 
-export const deliberate: readonly Deliberate[] = [
+export const deliberateNodeDifferences: readonly Deliberate[] = [
   {
     when: 'A container has been created',
     kubernetes: "It omits `user` from the container's status, because containerd 1.6 does not report it",

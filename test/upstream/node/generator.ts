@@ -1,8 +1,8 @@
 /** Generates pods and images with the untidy inputs that real charts and images have. */
 import fc from 'fast-check'
-import type { Scenario } from '../cluster/scenario.ts'
+import type { UpstreamScenario } from '../cluster/scenario.ts'
 
-export function generateScenarios(seed: number, count: number): readonly Scenario[] {
+export function generateNodeScenarios(seed: number, count: number): readonly UpstreamScenario[] {
   return fc
     .sample(fc.tuple(image, pod, volume, volume, container), { seed, numRuns: count, unbiased: true })
     .map(([image, pod, a, b, container], index) => ({

@@ -3,12 +3,12 @@ import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.
 import { isArray, isObject } from '../../../lib/api/meta/json.ts'
 import type { ContainerStatus, Event, Pod } from '../../../lib/api/types.ts'
 
-export interface Observation {
+export interface PodAndEvents {
   readonly pod: Pod
   readonly events: readonly Event[]
 }
 
-export type Field = readonly [key: string, value: string]
+export type ObservedField = readonly [key: string, value: string]
 
 export function containersOf({ status = {} }: Pod): readonly ContainerStatus[] {
   return [status.initContainerStatuses, status.containerStatuses, status.ephemeralContainerStatuses].flatMap(
@@ -20,7 +20,7 @@ export function containersOf({ status = {} }: Pod): readonly ContainerStatus[] {
  * Whether a scenario's condition holds. A condition that is not one of the keywords is a pattern for one of
  * the `key=value` fields.
  */
-export function holds(condition: string, observation: Observation): boolean {
+export function meetsCondition(condition: string, observation: PodAndEvents): boolean {
   const { pod } = observation
   const all = containersOf(pod)
   const isStuck = ({ state }: ContainerStatus) =>
@@ -32,10 +32,10 @@ export function holds(condition: string, observation: Observation): boolean {
       observation.events.some(({ reason }) => reason === 'FailedCreatePodSandBox') ||
       (all.some(isStuck) && all.every((one) => isStuck(one) || one.state?.terminated))
     )
-  return fieldsOf(observation).some((field) => new RegExp(condition).test(field.join('=')))
+  return observedFieldsOf(observation).some((field) => new RegExp(condition).test(field.join('=')))
 }
 
-export function fieldsOf({ pod, events }: Observation): readonly Field[] {
+export function observedFieldsOf({ pod, events }: PodAndEvents): readonly ObservedField[] {
   const { conditions = [], ...status } = pod.status ?? {}
   const names = containersOf(pod).map(({ name }) => name)
   return [
@@ -52,7 +52,7 @@ export function fieldsOf({ pod, events }: Observation): readonly Field[] {
       }),
     ),
     ...events.map(
-      ({ involvedObject: { fieldPath = '' }, reason, type = '' }): Field => [
+      ({ involvedObject: { fieldPath = '' }, reason, type = '' }): ObservedField => [
         `${/\{(.*)\}/.exec(fieldPath)?.[1] ?? 'Pod'} events.${reason}`,
         type,
       ],
@@ -61,7 +61,7 @@ export function fieldsOf({ pod, events }: Observation): readonly Field[] {
 }
 
 /** A line of the form `name: value` is a field of its own, and the other lines are the field `text`. */
-export function outputFields(part: string, output: string): readonly Field[] {
+export function outputFields(part: string, output: string): readonly ObservedField[] {
   const fields = new Map<string, string>()
   for (const line of output.match(/[^\n]*\n|[^\n]+/g) ?? []) {
     const [, name = 'text', value = line] = /^([^\s=]+): (.*)\n$/s.exec(line) ?? []
@@ -70,7 +70,7 @@ export function outputFields(part: string, output: string): readonly Field[] {
   return Array.from(fields, ([name, value]) => [`${part}.${name}`, render(value)])
 }
 
-function flattened(part: string, values: object): readonly Field[] {
+function flattened(part: string, values: object): readonly ObservedField[] {
   return Object.entries(values)
     .filter(([, value]) => render(value) !== '')
     .map(([name, value]) => [`${part}.${name}`, render(value)] as const)

@@ -6,7 +6,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { gzipSync } from 'node:zlib'
 import { pack } from 'tar-stream'
 import { packed } from '../../../kubelet/images/layers.ts'
-import { mediaTypes } from '../../../kubelet/images/manifest.ts'
+import { imageMediaTypes } from '../../../kubelet/images/manifest.ts'
 import { machineArchitecture } from '../../../kubelet/index.ts'
 
 const port = 5000
@@ -37,7 +37,7 @@ const baseEntries = [
   'etc/group 644 0:0 root:x:0:\nwheel:x:10:root\nstaff:x:50:other,app\napp:x:1001:\n',
 ]
 
-export class Registry {
+export class TestImageRegistry {
   readonly #blobs = new Map<string, { readonly mediaType: string; readonly bytes: Uint8Array }>()
   /** Digests by `repository:tag`. */
   readonly #tags = new Map<string, string>()
@@ -48,7 +48,7 @@ export class Registry {
     const programs = Object.entries({ busybox: '/bin/busybox', see: 'test/upstream/node/see.sh' }).map(
       ([name, path]) => `bin/${name} 755 0:0 ${readFileSync(path, 'latin1')}`,
     )
-    this.#base.push(this.#put(mediaTypes.ociLayer, await archiveOf([...baseEntries, ...programs])))
+    this.#base.push(this.#put(imageMediaTypes.ociLayer, await archiveOf([...baseEntries, ...programs])))
     await once(this.#server.listen(port, '127.0.0.1'), 'listening')
   }
 
@@ -62,8 +62,8 @@ export class Registry {
       this.#put(mediaType, Buffer.from(JSON.stringify({ schemaVersion: 2, mediaType, ...value })))
     const archives = await Promise.all(layers.map(archiveOf))
     const native = machineArchitecture()
-    const manifest = json(mediaTypes.ociManifest, {
-      config: json(mediaTypes.ociConfig, {
+    const manifest = json(imageMediaTypes.ociManifest, {
+      config: json(imageMediaTypes.ociConfig, {
         architecture: native,
         os: 'linux',
         config: { ...config, Labels: { name } },
@@ -74,14 +74,14 @@ export class Registry {
       }),
       layers: [
         ...this.#base,
-        ...archives.map((bytes) => this.#put(`${mediaTypes.ociLayer}+gzip`, gzipSync(bytes))),
+        ...archives.map((bytes) => this.#put(`${imageMediaTypes.ociLayer}+gzip`, gzipSync(bytes))),
       ],
     })
     const manifests = platforms?.map((text) => {
       const [os, architecture] = text.replace('native', native).split('/')
       return { ...manifest, platform: { os, architecture } }
     })
-    this.#tags.set(name, (manifests ? json(mediaTypes.ociIndex, { manifests }) : manifest).digest)
+    this.#tags.set(name, (manifests ? json(imageMediaTypes.ociIndex, { manifests }) : manifest).digest)
   }
 
   digestOf(name: string): string | undefined {

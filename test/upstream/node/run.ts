@@ -6,21 +6,28 @@ import type { Processes } from '../../../lib/platform/processes.ts'
 import type { KubeApiserver } from '../../e2e/kube-apiserver.ts'
 import { unexplained } from '../cluster/deliberate.ts'
 import { parseFields } from '../cluster/manifests.ts'
-import type { Scenario } from '../cluster/scenario.ts'
-import { changes, type Snapshot, type Transcript } from '../cluster/transcript.ts'
-import { deliberate } from './deliberate.ts'
-import { containersOf, type Field, fieldsOf, holds, type Observation, outputFields } from './observation.ts'
-import type { Registry } from './registry.ts'
+import type { UpstreamScenario } from '../cluster/scenario.ts'
+import { changes, type FieldSnapshot, type Transcript } from '../cluster/transcript.ts'
+import { deliberateNodeDifferences } from './deliberate.ts'
+import {
+  containersOf,
+  type ObservedField,
+  observedFieldsOf,
+  meetsCondition,
+  type PodAndEvents,
+  outputFields,
+} from './observation.ts'
+import type { TestImageRegistry } from './registry.ts'
 
-export interface Machine {
+export interface NodeUnderTest {
   readonly server: Pick<KubeApiserver, 'request'>
-  readonly registry: Registry
+  readonly registry: TestImageRegistry
   readonly clock: Clock
   readonly processes: Processes
-  readonly observe: (namespace: string) => Observation | undefined
+  readonly observe: (namespace: string) => PodAndEvents | undefined
 }
 
-export const nodeName = 'node'
+export const testNodeName = 'node'
 const timeoutMs = 150_000
 const pollMs = 250
 /** Events and statuses can follow a condition, so a recording waits until none has come for this long. */
@@ -28,14 +35,14 @@ const quietMs = 5000
 /** A replay waits for the recorded result, so only a replay that differs takes this long. */
 const lateMs = 45_000
 
-export class Run {
-  readonly #machine: Machine
+export class NodeScenarioRun {
+  readonly #machine: NodeUnderTest
   readonly #namespace: string
   /** With snapshots, if it is a replay. */
-  readonly #scenario: Scenario | Transcript
-  readonly #snapshots: Snapshot[] = []
-  readonly #results: Field[] = []
-  #observed: readonly Field[] = []
+  readonly #scenario: UpstreamScenario | Transcript
+  readonly #snapshots: FieldSnapshot[] = []
+  readonly #results: ObservedField[] = []
+  #observed: readonly ObservedField[] = []
   /** The pod, until it is created. */
   #draft: Record<'pod' | 'init' | 'container', JsonObject[]> | undefined = {
     pod: [],
@@ -43,7 +50,7 @@ export class Run {
     container: [],
   }
 
-  constructor(machine: Machine, ordinal: number, scenario: Scenario | Transcript) {
+  constructor(machine: NodeUnderTest, ordinal: number, scenario: UpstreamScenario | Transcript) {
     this.#machine = machine
     this.#namespace = `run${String(ordinal).padStart(5, '0')}`
     this.#scenario = scenario
@@ -76,7 +83,7 @@ export class Run {
   transcript(): Transcript {
     const { title, steps } = this.#scenario
     const last = 'snapshots' in this.#scenario ? this.#machine.observe(this.#namespace) : undefined
-    if (last) this.#results.push(...fieldsOf(last).filter(([key]) => key.includes(' events.')))
+    if (last) this.#results.push(...observedFieldsOf(last).filter(([key]) => key.includes(' events.')))
     return { title, steps, snapshots: this.#snapshots.with(-1, this.#snapshot()) }
   }
 
@@ -140,7 +147,13 @@ export class Run {
     this.#draft = undefined
     await this.#send('POST', 'pods', {
       metadata: { name: 'p', labels, annotations, finalizers: ['example.com/keep'] },
-      spec: { nodeName, restartPolicy: 'Never', initContainers: init, containers: container, ...spec },
+      spec: {
+        nodeName: testNodeName,
+        restartPolicy: 'Never',
+        initContainers: init,
+        containers: container,
+        ...spec,
+      },
     })
   }
 
@@ -168,14 +181,14 @@ export class Run {
   async #until(condition: string): Promise<void> {
     const { clock } = this.#machine
     const isReplay = 'snapshots' in this.#scenario
-    let last: { readonly snapshot: Snapshot; readonly sinceMs: number } | undefined
+    let last: { readonly snapshot: FieldSnapshot; readonly sinceMs: number } | undefined
     for (
       const endMs = clock.monotonicMs() + timeoutMs;
       clock.monotonicMs() < endMs;
       await sleep(clock, pollMs)
     ) {
       const observation = this.#machine.observe(this.#namespace)
-      if (!observation || !holds(condition, observation)) continue
+      if (!observation || !meetsCondition(condition, observation)) continue
       await this.#observe(observation)
       if (this.#isAsRecorded()) return
       const snapshot = this.#snapshot()
@@ -189,8 +202,8 @@ export class Run {
   }
 
   /** Kubernetes removes the logs of a deleted pod when it gets to it, so they are not compared. */
-  async #observe(observation: Observation): Promise<void> {
-    const fields = [...fieldsOf(observation)]
+  async #observe(observation: PodAndEvents): Promise<void> {
+    const fields = [...observedFieldsOf(observation)]
     for (const { name } of observation.pod.metadata?.deletionTimestamp ? [] : containersOf(observation.pod))
       fields.push(...outputFields(`${name} log`, await this.#send('GET', `pods/p/log?container=${name}`)))
     this.#observed = fields
@@ -199,13 +212,13 @@ export class Run {
   #isAsRecorded(): boolean {
     if (!('snapshots' in this.#scenario)) return false
     const own = { ...this.#scenario, snapshots: [...this.#snapshots, this.#snapshot()] }
-    return unexplained(this.#scenario, own, deliberate).every(
+    return unexplained(this.#scenario, own, deliberateNodeDifferences).every(
       ({ step, key }) => step !== this.#snapshots.length || key.startsWith('Step'),
     )
   }
 
   /** Replaces what no two runs share. */
-  #snapshot(): Snapshot {
+  #snapshot(): FieldSnapshot {
     const abstract = (text: string) =>
       this.#machine.registry
         .withoutDigests(text)

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { createCriNodeHost } from '../../../kubelet/index.ts'
 import { Containerd } from '../../../kubelet/testing/containerd.ts'
 import { RealNode } from '../../../kubelet/testing/real-node.ts'
-import { end, start } from '../../../harness/real/children.ts'
+import { end, startChild } from '../../../harness/real/children.ts'
 
 /** The kubelet insists on these, so its mount namespace shows them in place of the real ones. */
 const sysctls = {
@@ -84,7 +84,7 @@ export class UpstreamNode {
       this.#binary,
       ...flags,
     ]
-    this.#kubelet = start({ path: 'unshare', args, name: 'kubelet', directory })
+    this.#kubelet = startChild({ path: 'unshare', args, name: 'kubelet', directory })
   }
 
   async close(): Promise<void> {

@@ -14,12 +14,12 @@ import { Semaphore } from '../../../lib/platform/async/semaphore.ts'
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import { runAddress, startStubResolver } from '../../conformance/isolation.ts'
 import { KubeApiserver } from '../../e2e/kube-apiserver.ts'
-import { end, start, until } from '../../../harness/real/children.ts'
-import { StoreCluster } from '../../../harness/real/store-cluster.ts'
+import { end, startChild, pollUntil } from '../../../harness/real/children.ts'
+import { RealStoreCluster } from '../../../harness/real/store-cluster.ts'
 import { recordedVersion } from '../cluster/control-plane.ts'
 import { formatTranscript, parseTranscripts, type Transcript } from '../cluster/transcript.ts'
-import { mirrors, Registry } from './registry.ts'
-import { nodeName, Run } from './run.ts'
+import { mirrors, TestImageRegistry } from './registry.ts'
+import { testNodeName, NodeScenarioRun } from './run.ts'
 import { UpstreamNode } from './upstream-node.ts'
 
 const [directory = '', upstream] = parseArgs({ allowPositionals: true }).positionals
@@ -36,7 +36,7 @@ const skedia = (component: string) => [
 const kubeletFlags = [
   `--kubeconfig=${keys}/kubeconfig`,
   `--client-ca-file=${keys}/ca.crt`,
-  `--hostname-override=${nodeName}`,
+  `--hostname-override=${testNodeName}`,
   `--node-ip=${runAddress}`,
   `--cgroup-root=${cgroupRoot}`,
   `--resolv-conf=${directory}/node-resolv.conf`,
@@ -54,8 +54,8 @@ options timeout:2
 `
 
 const platform = createNodePlatform({ component: 'upstream', logLevel: 'silent' })
-const registry = new Registry()
-const store = new StoreCluster({
+const registry = new TestImageRegistry()
+const store = new RealStoreCluster({
   program: upstream ? 'etcd' : 'skedia',
   dir: `${directory}/store`,
   basePort: 2379,
@@ -79,7 +79,7 @@ try {
   await store.start(1)
   await server.start()
   await startKubelet()
-  await until(
+  await pollUntil(
     'the node is Ready',
     async () => JSON.stringify(await server.request('GET', '/api/v1/nodes')).includes('KubeletReady'),
     { everyMs: 200 },
@@ -98,7 +98,7 @@ async function startKubelet(): Promise<void> {
       `--root-dir=${directory}/kubelet`,
       ...Object.entries(mirrors).map((pair) => `--registry-mirror=${pair.join('=')}`),
     ]
-    const child = start({ path: execPath, args, name: 'kubelet', directory })
+    const child = startChild({ path: execPath, args, name: 'kubelet', directory })
     parts.push({ close: () => end(child) })
     return
   }
@@ -144,7 +144,7 @@ async function playAll(scenarios: readonly Transcript[]): Promise<readonly Trans
   const turns = new Semaphore(scenariosAtOnce)
   const runs = scenarios.map(
     ({ snapshots, ...scenario }, index) =>
-      new Run(machine, index, upstream ? scenario : { ...scenario, snapshots }),
+      new NodeScenarioRun(machine, index, upstream ? scenario : { ...scenario, snapshots }),
   )
   await Promise.all(runs.map((run) => turns.run(() => run.play(), tasks.signal)))
   return runs.map((run) => run.transcript())

@@ -2,7 +2,7 @@
 import { parseJsonText, stringifyJson } from '../../../lib/api/meta/json-text.ts'
 import { fieldOf, isObject, valueAt } from '../../../lib/api/meta/json.ts'
 import { readAllText } from '../../../lib/platform/async/read-all.ts'
-import type { Server } from '../servers.ts'
+import type { ServerUnderTest } from '../servers.ts'
 
 const phases = ['Mutating', 'Validating'] as const
 const activePollsMax = 600
@@ -13,7 +13,7 @@ export class AdmissionLog {
   readonly #latest = new Map<string, unknown>()
 
   /** Resolves once both webhooks are called. */
-  static async install(server: Server): Promise<AdmissionLog> {
+  static async install(server: ServerUnderTest): Promise<AdmissionLog> {
     const log = new AdmissionLog()
     const { url, caBundle } = await server.serve(async ({ url: path, body, signal }) => {
       const review = parseJsonText(await readAllText(body, { sizeBytesMax: reviewBytesMax, signal }))

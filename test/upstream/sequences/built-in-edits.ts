@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import { Int64, int64Max } from '../../../lib/api/meta/int64.ts'
 import { fieldOf, isArray, isObject } from '../../../lib/api/meta/json.ts'
-import { definitionOf, type FieldSchema, type TypeSchema } from '../../../lib/api/meta/schema.ts'
+import { schemaDefinitionOf, type FieldSchema, type TypeSchema } from '../../../lib/api/meta/schema.ts'
 import type { Edit, Path } from './sequence.ts'
 
 const int32s = [0, 1, 2, 3, -1, 100, 65_536, 2 ** 31 - 1]
@@ -24,7 +24,7 @@ const serverFields = /ObjectMeta\.(?!labels|annotations|finalizers|ownerReferenc
 
 function fieldsOf(name: string): readonly FieldSchema[] {
   const isExcluded = (field: string) => serverFields.test(field)
-  return [...definitionOf(name).fields.values()].filter((field) => !isExcluded(`${name}.${field.name}`))
+  return [...schemaDefinitionOf(name).fields.values()].filter((field) => !isExcluded(`${name}.${field.name}`))
 }
 
 function valueOf(type: TypeSchema, depth: number): fc.Arbitrary<unknown> {

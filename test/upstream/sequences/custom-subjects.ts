@@ -1,13 +1,13 @@
 /** Generates schemas of custom resources, together with values that mostly fit them. */
 import fc from 'fast-check'
-import { fieldSchema, type Schema, valueSchema } from '../../../lib/api/apiextensions/json-schema.ts'
+import { fieldSchema, type CrdSchema, valueSchema } from '../../../lib/api/apiextensions/json-schema.ts'
 import { Int64, int64Max } from '../../../lib/api/meta/int64.ts'
 import { fieldOf, isArray, isObject } from '../../../lib/api/meta/json.ts'
 import { editAt } from './built-in-edits.ts'
 import type { CustomSubject, Edit, Path } from './sequence.ts'
 
-const rule = (text: string): Schema => ({ 'x-kubernetes-validations': [{ rule: text }] })
-const variants = (type: string, ...more: readonly Schema[]) =>
+const rule = (text: string): CrdSchema => ({ 'x-kubernetes-validations': [{ rule: text }] })
+const variants = (type: string, ...more: readonly CrdSchema[]) =>
   [{}, ...more].map((keywords) => ({ type, ...keywords }))
 
 /** By format or type. The first value fits every schema below. */
@@ -38,7 +38,7 @@ const anything = fc.constantFrom<unknown>(
 )
 const keys = ['a', 'b', 'c']
 
-const scalar = fc.constantFrom<Schema>(
+const scalar = fc.constantFrom<CrdSchema>(
   ...variants(
     'integer',
     { default: 3 },
@@ -65,20 +65,24 @@ const scalar = fc.constantFrom<Schema>(
   { 'x-kubernetes-int-or-string': true },
 )
 
-function schemaOf(depth: number): fc.Arbitrary<Schema> {
+function schemaOf(depth: number): fc.Arbitrary<CrdSchema> {
   if (depth === 0) return scalar
   const inner = schemaOf(depth - 1)
   const schema = fc.oneof(
     scalar,
     objectOf(inner),
     fc
-      .constantFrom<Schema>({ type: 'object' }, {})
+      .constantFrom<CrdSchema>({ type: 'object' }, {})
       .map((base) => ({ ...base, 'x-kubernetes-preserve-unknown-fields': true })),
-    inner.map((additionalProperties): Schema => ({ type: 'object', maxProperties: 3, additionalProperties })),
-    inner.map((items): Schema => ({ type: 'array', maxItems: 3, items })),
-    scalar.map((items): Schema => ({ type: 'array', maxItems: 9, items, 'x-kubernetes-list-type': 'set' })),
     inner.map(
-      (b): Schema => ({
+      (additionalProperties): CrdSchema => ({ type: 'object', maxProperties: 3, additionalProperties }),
+    ),
+    inner.map((items): CrdSchema => ({ type: 'array', maxItems: 3, items })),
+    scalar.map(
+      (items): CrdSchema => ({ type: 'array', maxItems: 9, items, 'x-kubernetes-list-type': 'set' }),
+    ),
+    inner.map(
+      (b): CrdSchema => ({
         type: 'array',
         maxItems: 9,
         items: { type: 'object', required: ['a'], properties: { a: { type: 'string' }, b } },
@@ -90,8 +94,8 @@ function schemaOf(depth: number): fc.Arbitrary<Schema> {
   return fc.tuple(schema, fc.nat(4)).map(([one, draw]) => (draw === 0 ? { ...one, nullable: true } : one))
 }
 
-function objectOf(field: fc.Arbitrary<Schema>): fc.Arbitrary<Schema> {
-  const keywords = fc.constantFrom<Schema>(
+function objectOf(field: fc.Arbitrary<CrdSchema>): fc.Arbitrary<CrdSchema> {
+  const keywords = fc.constantFrom<CrdSchema>(
     ...variants('object', {}, { required: ['a'] }, { default: {} }, rule('has(self.a) || !has(self.b)')),
     ...variants(
       'object',
@@ -104,18 +108,18 @@ function objectOf(field: fc.Arbitrary<Schema>): fc.Arbitrary<Schema> {
     .map(([base, properties]) => ({ ...base, properties }))
 }
 
-function samplesOf({ format = '', type = '' }: Schema): readonly unknown[] | undefined {
+function samplesOf({ format = '', type = '' }: CrdSchema): readonly unknown[] | undefined {
   return samples[format] ?? samples[type]
 }
 
-function validValue(schema: Schema): unknown {
+function validValue(schema: CrdSchema): unknown {
   if (schema.items) return [validValue(schema.items)]
   if (schema.type !== 'object') return samplesOf(schema)?.[0] ?? 1
   const fields = Object.entries(schema.properties ?? { a: valueSchema(schema) ?? {} })
   return Object.fromEntries(fields.map(([name, field]) => [name, validValue(field)]))
 }
 
-function valueOf(schema: Schema = {}): fc.Arbitrary<unknown> {
+function valueOf(schema: CrdSchema = {}): fc.Arbitrary<unknown> {
   if (schema.items) return fc.array(valueOf(schema.items), { maxLength: 3 })
   const values = samplesOf(schema)
   if (schema.type !== 'object') return values ? fc.constantFrom(...values) : anything
@@ -131,7 +135,7 @@ export const customSubject: fc.Arbitrary<CustomSubject> = objectOf(schemaOf(2)).
 /** One generator for each place in a value that can be edited, including an undeclared field. */
 export function* customEdits(
   value: unknown,
-  schema: Schema | undefined,
+  schema: CrdSchema | undefined,
   path: Path,
 ): Generator<fc.Arbitrary<Edit>> {
   yield editAt(

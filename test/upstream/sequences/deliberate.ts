@@ -1,11 +1,11 @@
 /** The differences from kube-apiserver that Skedia keeps on purpose. */
 import { canonicalJson } from '../../../lib/api/meta/json.ts'
-import type { Step } from './sequence.ts'
+import type { SequenceStep } from './sequence.ts'
 
 /** One path at which the outcomes of a step differ. */
 export interface Mismatch {
   readonly kind: string
-  readonly step: Step
+  readonly step: SequenceStep
   readonly path: string
   /** Status code and message of each server: `422 Pod "a" is invalid: …`. */
   readonly upstream: string
@@ -22,7 +22,7 @@ export interface Mismatch {
 }
 
 /** By what Skedia does. */
-export const deliberate: Readonly<Record<string, (mismatch: Mismatch) => boolean>> = {
+export const deliberateSequenceDifferences: Readonly<Record<string, (mismatch: Mismatch) => boolean>> = {
   'refuses with 4xx where upstream fails with 500 or drops the connection': ({ upstream, skedia }) =>
     /^(0|500)/.test(upstream) && skedia.startsWith('4'),
   'returns 400 for an apply that it cannot decode, even if that also conflicts or is invalid': ({

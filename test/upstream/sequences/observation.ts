@@ -1,12 +1,12 @@
 /** What is compared of a response: its status code, and every value and owner in the returned objects. */
-import { formatPath, parseFieldSet, pathsOf } from '../../../lib/api/meta/field-set.ts'
+import { formatPath, parseFieldSet, fieldSetPaths } from '../../../lib/api/meta/field-set.ts'
 import { parseJsonText } from '../../../lib/api/meta/json-text.ts'
 import { canonicalJson, deepEqual, fieldOf, isArray, isObject } from '../../../lib/api/meta/json.ts'
 import { findDefinition, type TypeSchema } from '../../../lib/api/meta/schema.ts'
-import type { Reply } from '../trials.ts'
+import type { ServerReply } from '../trials.ts'
 
 /** Values by path. `code` is the status code. */
-export type Observation = Readonly<Record<string, string>>
+export type ReplyObservation = Readonly<Record<string, string>>
 type Entries = Generator<readonly [string, string]>
 
 /** Values that the server draws or reads from its clock. Only their presence is compared. */
@@ -15,14 +15,14 @@ const volatile =
 /** The requester of a CertificateSigningRequest: the two servers have different administrators. */
 const requester = /spec\.(username|groups|extra)$/
 
-export function observe({ status, body }: Reply, type: TypeSchema | undefined): Observation {
+export function observeReply({ status, body }: ServerReply, type: TypeSchema | undefined): ReplyObservation {
   const code = String(status)
   if (status === 0 || status >= 300 || fieldOf(body, 'kind') === 'Status') return { code }
   return { code, ...Object.fromEntries(bodyEntries(body, type)) }
 }
 
 /** The events of a watch that began at `first`, without those that repeat the state before them. */
-export function changesOf(watch: Observation, first: Observation): readonly string[] {
+export function changesOf(watch: ReplyObservation, first: ReplyObservation): readonly string[] {
   const events: { readonly type: string; readonly values: Record<string, string> }[] = []
   for (const [path, value] of Object.entries(watch)) {
     const [, index, type, field] = /^(\d+)\.([A-Z]+)(.*)$/s.exec(path) ?? []
@@ -73,7 +73,7 @@ function* entries(value: unknown, type: TypeSchema | undefined, path: string): E
 function* owners(managers: readonly unknown[], path: string): Entries {
   for (const entry of managers) {
     const owner = ['manager', 'operation', 'subresource'].map((field) => fieldOf(entry, field)).join('/')
-    for (const field of pathsOf(parseFieldSet(fieldOf(entry, 'fieldsV1'))))
+    for (const field of fieldSetPaths(parseFieldSet(fieldOf(entry, 'fieldsV1'))))
       yield [`${path} ${owner} ${formatPath(field)}`, 'owned']
   }
 }

@@ -1,20 +1,20 @@
 /** Sends sequences to one server. Each gets an object with a new name, which is deleted afterwards. */
 import { fieldOf, valueAt, withValueAt } from '../../../lib/api/meta/json.ts'
 import { patchTypes } from '../requests.ts'
-import type { Server } from '../servers.ts'
-import type { Reply } from '../trials.ts'
+import type { ServerUnderTest } from '../servers.ts'
+import type { ServerReply } from '../trials.ts'
 import { AdmissionLog } from './admission-log.ts'
-import { type Observation, observe } from './observation.ts'
-import { edited, jsonPatchOf, patchOf, type Sequence, type Step } from './sequence.ts'
-import { type Target, targetOf } from './targets.ts'
+import { type ReplyObservation, observeReply } from './observation.ts'
+import { withEdits, jsonPatchOf, patchOf, type RequestSequence, type SequenceStep } from './sequence.ts'
+import { type SequenceTarget, sequenceTargetOf } from './targets.ts'
 
-export interface StepResult {
-  readonly observation: Observation
+export interface SequenceStepResult {
+  readonly observation: ReplyObservation
   /** Why a request was refused. Shown in reports, not compared. */
   readonly message: unknown
 }
 
-interface Run extends Target {
+interface Run extends SequenceTarget {
   readonly name: string
   /** The last state that a write returned. */
   current: unknown
@@ -23,19 +23,19 @@ interface Run extends Target {
 
 const servedPollsMax = 600
 
-export class Player {
-  readonly #server: Server
-  readonly #prerequisites = new Map<string, Reply>()
+export class SequencePlayer {
+  readonly #server: ServerUnderTest
+  readonly #prerequisites = new Map<string, ServerReply>()
   #admissions: AdmissionLog | undefined
   #count = 0
 
-  constructor(server: Server) {
+  constructor(server: ServerUnderTest) {
     this.#server = server
   }
 
   /** Creates the subject's namespace or definition, once. */
-  async prepare(subject: Sequence['subject']): Promise<Reply> {
-    const { collection, prerequisite } = targetOf(subject)
+  async prepare(subject: RequestSequence['subject']): Promise<ServerReply> {
+    const { collection, prerequisite } = sequenceTargetOf(subject)
     const { send, wait } = this.#server
     const known = this.#prerequisites.get(collection)
     if (known) return known
@@ -49,10 +49,10 @@ export class Player {
   }
 
   /** The outcome of each step, or only that of the definition if it was refused. */
-  async play({ subject, steps }: Sequence): Promise<readonly StepResult[]> {
-    const target = targetOf(subject)
-    const outcomeOf = (reply: Reply) => ({
-      observation: observe(reply, target.type),
+  async play({ subject, steps }: RequestSequence): Promise<readonly SequenceStepResult[]> {
+    const target = sequenceTargetOf(subject)
+    const outcomeOf = (reply: ServerReply) => ({
+      observation: observeReply(reply, target.type),
       message: fieldOf(reply.body, 'message'),
     })
     const prepared = await this.prepare(subject)
@@ -69,7 +69,7 @@ export class Player {
       current: { ...object, status: undefined },
       firstVersion: undefined,
     }
-    const outcomes: StepResult[] = []
+    const outcomes: SequenceStepResult[] = []
     for (const step of steps) {
       if (step.verb !== 'reviews') this.#admissions?.take()
       const reply = await this.#send(run, step)
@@ -83,7 +83,10 @@ export class Player {
     return outcomes
   }
 
-  #send({ collection, name, object: whole, current, firstVersion }: Run, step: Step): Promise<Reply> {
+  #send(
+    { collection, name, object: whole, current, firstVersion }: Run,
+    step: SequenceStep,
+  ): Promise<ServerReply> {
     const { verb, edits = [], suffix = '' } = step
     const { send } = this.#server
     const url = `${collection}/${name}${suffix}`
@@ -93,16 +96,16 @@ export class Player {
     const patch = (body: unknown) => send('PATCH', url, body, { 'content-type': patchTypes[verb] ?? '' })
     switch (verb) {
       case 'create':
-        return send('POST', `${collection}${suffix}`, edited(object, edits))
+        return send('POST', `${collection}${suffix}`, withEdits(object, edits))
       case 'update':
-        return send('PUT', url, edited(status ? withValueAt(current, ['status'], status) : current, edits))
+        return send('PUT', url, withEdits(status ? withValueAt(current, ['status'], status) : current, edits))
       case 'merge':
       case 'strategic':
         return patch(patchOf(object, edits))
       case 'json':
         return patch(jsonPatchOf(step))
       case 'apply':
-        if (!step.isPartial) return patch(edited(object, edits))
+        if (!step.isPartial) return patch(withEdits(object, edits))
         return patch(withValueAt({ ...identity, ...patchOf(object, edits) }, ['metadata', 'name'], name))
       case 'reviews':
         return Promise.resolve({ status: 200, body: this.#admissions?.take(), warnings: [] })

@@ -1,20 +1,20 @@
 /** Sends generated sequences to both servers, and shrinks each one on which they differ. */
 import fc from 'fast-check'
-import type { KubernetesVersion } from '../../../lib/api/features.ts'
+import type { SupportedVersion } from '../../../lib/api/features.ts'
 import { deepEqual, fieldOf, withValueAt } from '../../../lib/api/meta/json.ts'
-import { featuresOf, type Server, startSkedia, startUpstream } from '../servers.ts'
+import { comparedFeaturesOf, type ServerUnderTest, startSkedia, startUpstreamServer } from '../servers.ts'
 import { customSubject } from './custom-subjects.ts'
-import { deliberate } from './deliberate.ts'
-import { changesOf, type Observation } from './observation.ts'
-import { type StepResult, Player } from './player.ts'
-import type { Sequence } from './sequence.ts'
+import { deliberateSequenceDifferences } from './deliberate.ts'
+import { changesOf, type ReplyObservation } from './observation.ts'
+import { type SequenceStepResult, SequencePlayer } from './player.ts'
+import type { RequestSequence } from './sequence.ts'
 import { sequencesOf } from './sequences.ts'
-import { builtInTargets, targetOf } from './targets.ts'
+import { builtInTargets, sequenceTargetOf } from './targets.ts'
 
 /** A sequence whose last step differs. The values are those at the differing paths; null: absent. */
-export interface Difference extends Sequence {
+export interface SequenceDifference extends RequestSequence {
   /** The release that both servers acted as. */
-  readonly version?: KubernetesVersion
+  readonly version?: SupportedVersion
   readonly upstream: Readonly<Record<string, string | null>>
   readonly skedia: Readonly<Record<string, string | null>>
   readonly messages: readonly unknown[]
@@ -26,21 +26,21 @@ const bookkeeping = /^\.metadata\.(generation|managedFields)/
 const sequencesPerSchema = 40
 
 /** A third of the sequences use custom resources. The rest are spread evenly over built-in kinds. */
-export async function* findDifferences(
+export async function* findDifferingSequences(
   {
     version,
     seed,
     count,
-  }: { readonly version: KubernetesVersion; readonly seed: number; readonly count: number },
+  }: { readonly version: SupportedVersion; readonly seed: number; readonly count: number },
   onDeliberate: (name: string) => void = () => {},
-): AsyncGenerator<Difference> {
-  await using upstream = await startUpstream(version)
+): AsyncGenerator<SequenceDifference> {
+  await using upstream = await startUpstreamServer(version)
   // Use the minor version of the real binary. A change without a feature gate applies in every release that a
   // kube-apiserver emulates.
   const minor = Number(fieldOf((await upstream.send('GET', '/version')).body, 'minor'))
-  await using skedia = await startSkedia({ ...featuresOf(version), minor })
+  await using skedia = await startSkedia({ ...comparedFeaturesOf(version), minor })
   await copyDefaultClass(skedia, upstream)
-  const players = [new Player(upstream), new Player(skedia)] as const
+  const players = [new SequencePlayer(upstream), new SequencePlayer(skedia)] as const
   const customs = fc.sample(customSubject, {
     seed,
     numRuns: Math.ceil(count / sequencesPerSchema),
@@ -56,7 +56,7 @@ export async function* findDifferences(
     )
   const draws = fc.tuple(fc.oneof(builtIn, builtIn, fc.constantFrom(...customs)), fc.integer())
   for (const [subject, ownSeed] of fc.sample(draws, { seed, numRuns: count, unbiased: true })) {
-    let smallest: Difference | undefined
+    let smallest: SequenceDifference | undefined
     const excuses = new Set<string>()
     const property = fc.asyncProperty(sequencesOf(subject), async (sequence) => {
       const found = compare(
@@ -75,7 +75,7 @@ export async function* findDifferences(
 }
 
 /** Only Skedia starts with a default StorageClass. */
-async function copyDefaultClass(from: Server, to: Server): Promise<void> {
+async function copyDefaultClass(from: ServerUnderTest, to: ServerUnderTest): Promise<void> {
   const collection = '/apis/storage.k8s.io/v1/storageclasses'
   const { body } = await from.send('GET', `${collection}/standard`)
   const { status } = await to.send(
@@ -88,12 +88,12 @@ async function copyDefaultClass(from: Server, to: Server): Promise<void> {
 
 /** The first difference that is not deliberate. The deliberate ones are added to `excuses`. */
 function compare(
-  { subject, steps }: Sequence,
+  { subject, steps }: RequestSequence,
   excuses: Set<string>,
-  upstream: readonly StepResult[],
-  skedia: readonly StepResult[],
-): Difference | undefined {
-  const { kind } = targetOf(subject).object
+  upstream: readonly SequenceStepResult[],
+  skedia: readonly SequenceStepResult[],
+): SequenceDifference | undefined {
+  const { kind } = sequenceTargetOf(subject).object
   for (const [index, step] of steps.entries()) {
     const wanted = upstream[index]
     const found = skedia[index]
@@ -124,7 +124,7 @@ function compare(
         const isMissingAfterApply =
           steps[index - 1]?.verb === 'apply' && isOnlyIn(wanted.observation, found.observation, path)
         const [name] =
-          Object.entries(deliberate).find(([, applies]) =>
+          Object.entries(deliberateSequenceDifferences).find(([, applies]) =>
             applies({ ...facts, path, isNoOp, isMissingAfterApply }),
           ) ?? []
         if (name) excuses.add(name)
@@ -132,7 +132,7 @@ function compare(
       })
       .slice(0, pathsShownMax)
     if (paths.length > 0) {
-      const values = { upstream: valuesAt(wanted, paths), skedia: valuesAt(found, paths) }
+      const values = { upstream: outcomeValuesAt(wanted, paths), skedia: outcomeValuesAt(found, paths) }
       return {
         subject,
         steps: steps.slice(0, index + 1),
@@ -147,7 +147,11 @@ function compare(
 }
 
 /** Whether upstream's watch is Skedia's plus events that change nothing. */
-function hasOnlyRepeats(upstream: readonly StepResult[], wanted: Observation, found: Observation): boolean {
+function hasOnlyRepeats(
+  upstream: readonly SequenceStepResult[],
+  wanted: ReplyObservation,
+  found: ReplyObservation,
+): boolean {
   const first = objectBefore(upstream, upstream.findIndex(hasObject) + 1)
   const isLonger = Object.keys(wanted).length > Object.keys(found).length
   return (
@@ -158,32 +162,35 @@ function hasOnlyRepeats(upstream: readonly StepResult[], wanted: Observation, fo
 }
 
 /** Whether `other` lacks the value at `path`, or has an empty object where `one` has fields. */
-function isOnlyIn(one: Observation, other: Observation, path: string): boolean {
+function isOnlyIn(one: ReplyObservation, other: ReplyObservation, path: string): boolean {
   return (
     !(path in other) || (other[path] === '{}' && Object.keys(one).some((own) => own.startsWith(`${path}.`)))
   )
 }
 
-function hasObject({ observation }: StepResult): boolean {
+function hasObject({ observation }: SequenceStepResult): boolean {
   return '.metadata.name' in observation
 }
 
 /** The last object that a step before `index` returned, as if a successful update had returned it. */
-function objectBefore(outcomes: readonly StepResult[], index: number): Observation {
+function objectBefore(outcomes: readonly SequenceStepResult[], index: number): ReplyObservation {
   const last = outcomes.slice(0, index).findLast(hasObject)
   return { ...last?.observation, code: '200' }
 }
 
-function differingPaths(a: Observation, b: Observation): readonly string[] {
+function differingPaths(a: ReplyObservation, b: ReplyObservation): readonly string[] {
   return a['code'] === b['code']
     ? Object.keys({ ...a, ...b }).filter((path) => a[path] !== b[path])
     : ['code']
 }
 
-function summaryOf({ observation, message }: StepResult): string {
+function summaryOf({ observation, message }: SequenceStepResult): string {
   return `${observation['code']} ${String(message)}`
 }
 
-export function valuesAt(outcome: StepResult | undefined, paths: readonly string[]): Difference['upstream'] {
+export function outcomeValuesAt(
+  outcome: SequenceStepResult | undefined,
+  paths: readonly string[],
+): SequenceDifference['upstream'] {
   return Object.fromEntries(paths.map((path) => [path, outcome?.observation[path] ?? null]))
 }

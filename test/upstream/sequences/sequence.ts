@@ -1,5 +1,5 @@
 /** A sequence of requests about one object, as plain data that can be generated, shrunk and recorded. */
-import type { Schema } from '../../../lib/api/apiextensions/json-schema.ts'
+import type { CrdSchema } from '../../../lib/api/apiextensions/json-schema.ts'
 import { fieldOf, isArray, isObject, type JsonObject } from '../../../lib/api/meta/json.ts'
 
 export type Path = readonly (string | number)[]
@@ -10,7 +10,7 @@ export interface Edit {
   readonly value?: unknown
 }
 
-export interface Step {
+export interface SequenceStep {
   /** `reviews` sends nothing: its outcome is what the webhooks received during the step before it. */
   readonly verb:
     | 'reviews'
@@ -34,17 +34,17 @@ export interface Step {
 
 /** A custom resource: the schema and a value of its `spec` and `status`. */
 export interface CustomSubject {
-  readonly schema: Schema
+  readonly schema: CrdSchema
   readonly value: unknown
 }
 
-export interface Sequence {
+export interface RequestSequence {
   /** The name of a subject in `objects/`, or a custom resource. */
   readonly subject: string | CustomSubject
-  readonly steps: readonly Step[]
+  readonly steps: readonly SequenceStep[]
 }
 
-export function edited(object: unknown, edits: readonly Edit[]): unknown {
+export function withEdits(object: unknown, edits: readonly Edit[]): unknown {
   return edits.reduce((result, edit) => withEdit(result, edit), object)
 }
 
@@ -59,17 +59,17 @@ function withEdit(parent: unknown, { path: [key, ...path], value }: Edit): unkno
 
 /** Only the edited fields of an object, with null for a removed one. A list is included whole. */
 export function patchOf(object: unknown, edits: readonly Edit[]): JsonObject {
-  const whole = edited(object, edits)
+  const whole = withEdits(object, edits)
   const parts = edits.map(({ path }) => {
     const end = path.findIndex((key) => typeof key === 'number')
     const fields = (end < 0 ? path : path.slice(0, end)).map(String)
     return { path: fields, value: fields.reduce(fieldOf, whole) ?? null }
   })
-  const patch = edited({}, parts)
+  const patch = withEdits({}, parts)
   return isObject(patch) ? patch : {}
 }
 
-export function jsonPatchOf({ edits = [], op = 'add' }: Step): unknown {
+export function jsonPatchOf({ edits = [], op = 'add' }: SequenceStep): unknown {
   const pointer = (path: Path) =>
     path.map((key) => `/${String(key).replaceAll('~', '~0').replaceAll('/', '~1')}`).join('')
   return edits.map(({ path, value }) => ({

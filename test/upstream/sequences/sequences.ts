@@ -1,13 +1,13 @@
 /** Generates request sequences for one subject. They shrink by losing steps and edits. */
 import fc from 'fast-check'
-import { definitionOf, objectMetaName } from '../../../lib/api/meta/schema.ts'
+import { schemaDefinitionOf, objectMetaName } from '../../../lib/api/meta/schema.ts'
 import { builtInEdits } from './built-in-edits.ts'
 import { customEdits } from './custom-subjects.ts'
-import type { Edit, Sequence, Step } from './sequence.ts'
-import { targetOf } from './targets.ts'
+import type { Edit, RequestSequence, SequenceStep } from './sequence.ts'
+import { sequenceTargetOf } from './targets.ts'
 
 const query = (...texts: string[]) => fc.noShrink(fc.constantFrom(...texts))
-const deletion = fc.record<Step>({
+const deletion = fc.record<SequenceStep>({
   verb: fc.constant('delete'),
   suffix: query(
     '',
@@ -18,7 +18,7 @@ const deletion = fc.record<Step>({
   ),
 })
 /** `FIRST` stands for the resourceVersion at which the object was created. */
-const list = fc.record<Step>({
+const list = fc.record<SequenceStep>({
   verb: fc.constant('list'),
   suffix: query(
     '?labelSelector=a',
@@ -27,14 +27,14 @@ const list = fc.record<Step>({
     '?resourceVersionMatch=Exact&resourceVersion=FIRST',
   ),
 })
-const watch = fc.record<Step>({
+const watch = fc.record<SequenceStep>({
   verb: fc.constant('watch'),
   suffix: query('', '&labelSelector=!a').map(
     (selector) => `?watch=1&timeoutSeconds=1&resourceVersion=FIRST${selector}`,
   ),
 })
 
-export function sequencesOf(subject: Sequence['subject']): fc.Arbitrary<Sequence> {
+export function sequencesOf(subject: RequestSequence['subject']): fc.Arbitrary<RequestSequence> {
   const { main, status } = editsOf(subject)
   // Drawing all edits from a few places makes the steps overwrite each other and conflict.
   const few = (places: fc.Arbitrary<Edit>[]) =>
@@ -56,7 +56,7 @@ export function sequencesOf(subject: Sequence['subject']): fc.Arbitrary<Sequence
     const first = write(places, '', ['create', 'apply'], true)
     // A watch takes a second upstream, so only some sequences end with the object's whole history.
     const ending = fc.oneof(
-      { arbitrary: fc.constant<Step[]>([]), weight: 2 },
+      { arbitrary: fc.constant<SequenceStep[]>([]), weight: 2 },
       { arbitrary: fc.tuple(deletion, watch), weight: 1 },
     )
     return fc
@@ -65,16 +65,16 @@ export function sequencesOf(subject: Sequence['subject']): fc.Arbitrary<Sequence
   })
 }
 
-function withReviews(step: Step): readonly Step[] {
+function withReviews(step: SequenceStep): readonly SequenceStep[] {
   return step.verb === 'list' || step.verb === 'watch' ? [step] : [step, { verb: 'reviews' }]
 }
 
 function write(
   places: fc.Arbitrary<Edit>[],
   subresource: string,
-  verbs: Step['verb'][],
+  verbs: SequenceStep['verb'][],
   isFirst = false,
-): fc.Arbitrary<Step> {
+): fc.Arbitrary<SequenceStep> {
   const options = fc.record({
     verb: fc.constantFrom(...verbs),
     manager: fc.constantFrom('a', 'b'),
@@ -93,8 +93,8 @@ function write(
     }))
 }
 
-function editsOf(subject: Sequence['subject']): Record<'main' | 'status', fc.Arbitrary<Edit>[]> {
-  const { object, type } = targetOf(subject)
+function editsOf(subject: RequestSequence['subject']): Record<'main' | 'status', fc.Arbitrary<Edit>[]> {
+  const { object, type } = sequenceTargetOf(subject)
   // The first place is the whole of `metadata`, which holds the name.
   const [, ...metadata] = builtInEdits(object.metadata, { kind: 'struct', name: objectMetaName }, [
     'metadata',
@@ -103,7 +103,7 @@ function editsOf(subject: Sequence['subject']): Record<'main' | 'status', fc.Arb
     const at = (field: string) => [...customEdits(subject.value, subject.schema, [field])]
     return { main: [...metadata, ...at('spec')], status: at('status') }
   }
-  const fields = type?.kind === 'struct' ? [...definitionOf(type.name).fields.values()] : []
+  const fields = type?.kind === 'struct' ? [...schemaDefinitionOf(type.name).fields.values()] : []
   const at = (names: RegExp) =>
     fields
       .filter(({ name }) => names.test(name))

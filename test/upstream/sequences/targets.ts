@@ -1,17 +1,17 @@
 /** Resolves the subject of a sequence to its object, its URL, and what must exist before it. */
-import { catalog } from '../../../lib/api/catalog.ts'
-import type { KubernetesVersion } from '../../../lib/api/features.ts'
+import { kindCatalog } from '../../../lib/api/catalog.ts'
+import type { SupportedVersion } from '../../../lib/api/features.ts'
 import type { KubeObject } from '../../../lib/api/kind.ts'
 import { hashOf } from '../../../lib/api/meta/hash.ts'
 import { apiVersionOf } from '../../../lib/api/meta/owner.ts'
 import type { TypeSchema } from '../../../lib/api/meta/schema.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
-import { subjectsOf, topics } from '../subjects.ts'
-import type { CustomSubject, Sequence } from './sequence.ts'
+import { baseObjectsOf, objectTopics } from '../subjects.ts'
+import type { CustomSubject, RequestSequence } from './sequence.ts'
 
-export interface Target {
+export interface SequenceTarget {
   readonly object: KubeObject
-  readonly since?: KubernetesVersion | undefined
+  readonly since?: SupportedVersion | undefined
   readonly collection: string
   /** Undefined for a custom resource. */
   readonly type: TypeSchema | undefined
@@ -22,14 +22,16 @@ export interface Target {
 const excludedKinds =
   /Webhook|Admission|APIService|Definition|FlowSchema|Priority|Namespace|IPAddress|ServiceCIDR/
 
-export const builtInTargets: ReadonlyMap<string, Target> = new Map(
-  topics()
-    .flatMap((topic) => subjectsOf(topic))
-    .map(({ name, object, since }): [string, Target] | undefined => {
-      const kind = catalog.find((one) => one.kind === object.kind && apiVersionOf(one) === object.apiVersion)
+export const builtInTargets: ReadonlyMap<string, SequenceTarget> = new Map(
+  objectTopics()
+    .flatMap((topic) => baseObjectsOf(topic))
+    .map(({ name, object, since }): [string, SequenceTarget] | undefined => {
+      const kind = kindCatalog.find(
+        (one) => one.kind === object.kind && apiVersionOf(one) === object.apiVersion,
+      )
       if (!kind || kind.isAction || excludedKinds.test(kind.kind)) return undefined
       const root = kind.group === '' ? '/api/v1' : `/apis/${object.apiVersion}`
-      const target: Target = {
+      const target: SequenceTarget = {
         since,
         object: { ...object, metadata: { ...object.metadata } },
         collection: `${root}${kind.namespaced ? `/namespaces/${name}` : ''}/${kind.resource}`,
@@ -41,14 +43,14 @@ export const builtInTargets: ReadonlyMap<string, Target> = new Map(
     .filter(isDefined),
 )
 
-export function targetOf(subject: Sequence['subject']): Target {
+export function sequenceTargetOf(subject: RequestSequence['subject']): SequenceTarget {
   if (typeof subject !== 'string') return customTarget(subject)
   const target = builtInTargets.get(subject)
   if (!target) throw new Error(`test/upstream/objects has no subject named ${subject}`)
   return target
 }
 
-function customTarget({ schema, value }: CustomSubject): Target {
+function customTarget({ schema, value }: CustomSubject): SequenceTarget {
   const group = `g${hashOf(schema)}.test`
   const openAPIV3Schema = { type: 'object', properties: { spec: schema, status: schema } }
   const version = {

@@ -9,7 +9,7 @@ import type { Platform } from '../../../../lib/platform/platform.ts'
 import type { TimelineEvents } from '../../../../lib/platform/instrumentation/timeline.ts'
 import type { ProcessSpec } from '../../../definition/cluster-file.ts'
 import { healthUrl } from '../../../host/health/health-client.ts'
-import { type Load, startLoad } from '../load.ts'
+import { type RunningLoad, startLoad } from '../load.ts'
 import { type LoadApi, loadTimeoutMs } from '../load-api.ts'
 import { switchTimeline } from '../profile-client.ts'
 import { spanOfWrite, type TraceSpan } from './trace-file.ts'
@@ -70,7 +70,7 @@ export async function measureWrites(
     if (own) own.watchedMs ??= machineMs()
   })
   const recordings = await record(run, durationMs, async () => {
-    const load: Load = startLoad(clock, { run: create, close: () => sleep(clock, drainMs) }, clients)
+    const load: RunningLoad = startLoad(clock, { run: create, close: () => sleep(clock, drainMs) }, clients)
     await sleep(clock, durationMs, run.signal).finally(() => load.stop())
     if (load.counts.failed) run.warn(`${load.counts.failed} writes failed: ${load.counts.lastError}`)
   }).finally(watch.cancel)

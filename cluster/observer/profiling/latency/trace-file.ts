@@ -1,11 +1,11 @@
 /** Writes spans in the JSON form of Chrome's Trace Event Format, which Perfetto and DevTools open. */
-import type { Span } from '../../../../lib/platform/instrumentation/timeline.ts'
+import type { TimelineSpan } from '../../../../lib/platform/instrumentation/timeline.ts'
 import type { TracedWrite } from './write-stages.ts'
 
-export interface TraceSpan extends Span {
+export interface TraceSpan extends TimelineSpan {
   readonly process: string
   /** The parts lie within this span, and do not overlap. */
-  readonly parts?: readonly Span[]
+  readonly parts?: readonly TimelineSpan[]
 }
 
 export function spanOfWrite({ request, id, apiserver, startMs, endMs, segments }: TracedWrite): TraceSpan {

@@ -10,7 +10,7 @@ import type { Mark, RequestStage, TimelineEvents } from '../../../../lib/platfor
 import { isDefined } from '../../../../lib/platform/narrowing.ts'
 
 /** The stages of a write, in order. If the store was not recorded, `store` replaces the four after it. */
-export const stages = [
+export const writeStages = [
   'request',
   'authentication',
   'queueing',
@@ -25,7 +25,7 @@ export const stages = [
   'apply',
   'response',
 ] as const
-export type Stage = (typeof stages)[number]
+export type WriteStage = (typeof writeStages)[number]
 
 /** The recorded events of each process, by its name. */
 export type Recordings = ReadonlyMap<string, TimelineEvents>
@@ -37,8 +37,8 @@ export interface ClientTimes {
   watchedMs?: number
 }
 
-export interface Segment {
-  readonly stage: Stage
+export interface StageInterval {
+  readonly stage: WriteStage
   readonly process: string
   readonly startMs: number
   readonly endMs: number
@@ -51,12 +51,12 @@ export interface TracedWrite {
   readonly apiserver: string
   readonly startMs: number
   readonly endMs: number
-  readonly segments: readonly Segment[]
+  readonly segments: readonly StageInterval[]
   /** From the leader's apply until the client's watch has the event. It overlaps with the response. */
   readonly watchMs: number | undefined
 }
 
-type Boundary = Omit<Segment, 'startMs'>
+type Boundary = Omit<StageInterval, 'startMs'>
 
 /** The requests that stored an object, and that were recorded from start to end. */
 export function traceWrites(
@@ -90,7 +90,7 @@ function traceWrite(
   const boundaries: readonly Boundary[] = [
     ...(client ? [{ stage: 'request', process, endMs: received.atMs } as const] : []),
     ...laps
-      .filter((lap): lap is Mark & { name: RequestStage } => stages.some((stage) => stage === lap.name))
+      .filter((lap): lap is Mark & { name: RequestStage } => writeStages.some((stage) => stage === lap.name))
       .flatMap((lap) => (lap === stored && inStore) || { stage: lap.name, process, endMs: lap.atMs }),
     { stage: 'response', process, endMs },
   ]
@@ -171,7 +171,7 @@ class MemberLog {
     return { process: this.#process, index, ...times }
   }
 
-  syncOf(index: number): Segment | undefined {
+  syncOf(index: number): StageInterval | undefined {
     const written = this.#first('written', 'id', index)
     const synced = written && this.#first('synced', 'value', Number(written.value))
     return synced && { stage: 'WAL sync', process: this.#process, startMs: written.atMs, endMs: synced.atMs }

@@ -2,9 +2,9 @@
 import type { VNode } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { failoverCost, type Phrase } from '../../../../cluster/dashboard/phrases.ts'
-import type { Frame } from '../../../../cluster/dashboard/protocol.ts'
+import type { DashboardFrame } from '../../../../cluster/dashboard/protocol.ts'
 import { leaderTerm } from '../../../../cluster/dashboard/story.ts'
-import { counted, duration, listed } from '../../../../lib/trace/wording.ts'
+import { counted, describeDuration, listed } from '../../../../lib/trace/wording.ts'
 import { deploymentManifest } from '../../manifests.ts'
 import { useAction } from '../requests.tsx'
 import type { RunControls } from '../run-controls.ts'
@@ -12,9 +12,9 @@ import { SceneCard, type SceneProps, type SceneStep } from './scene-card.tsx'
 
 interface Situation {
   readonly run: RunControls
-  readonly frame: Frame
+  readonly frame: DashboardFrame
   /** The frame at which the previous step ended. */
-  readonly before: Frame
+  readonly before: DashboardFrame
   readonly members: number
   readonly majority: number
   /** The response to the manifest that is applied without a quorum. */
@@ -86,7 +86,7 @@ function afterFailover({ frame, before, members, majority }: Situation): QuorumS
     about: 'store',
     title: 'The others elect a new leader',
     fact: isMeasured
-      ? `${before.leader} fell silent, and ${leader} won the election of term ${leaderTerm(frame)}. Writes resumed after ${duration(failover.durationMs)}: ${failoverCost(failover)}.`
+      ? `${before.leader} fell silent, and ${leader} won the election of term ${leaderTerm(frame)}. Writes resumed after ${describeDuration(failover.durationMs)}: ${failoverCost(failover)}.`
       : `${before.leader} has fallen silent…`,
     explanation: `${running.length} of ${members} members are still a majority, so the cluster goes on. A member votes only for a candidate whose log is at least as new as its own, so the new leader has every acknowledged write.`,
     source: 'raft/election.ts',
@@ -109,7 +109,7 @@ function withoutQuorum({ run, frame, members, majority }: Situation): QuorumStep
     about: 'store',
     title: 'The quorum is lost',
     fact: isBlocked
-      ? `Only ${listed(running)} ${running.length === 1 ? 'is' : 'are'} left, and ${running.length} of ${members} is no majority. There is no leader, and no write has been acknowledged for ${duration(frame.traffic.stalledMs)}. ${survivors}`
+      ? `Only ${listed(running)} ${running.length === 1 ? 'is' : 'are'} left, and ${running.length} of ${members} is no majority. There is no leader, and no write has been acknowledged for ${describeDuration(frame.traffic.stalledMs)}. ${survivors}`
       : undefined,
     explanation: `A member cannot tell whether the others are dead or only cut off from it. If they were only cut off, ${majority} of them could be accepting writes, and the cluster would split into two versions. So a minority accepts no write at all. Running containers need no store, and go on.`,
     source: 'raft/election.ts',
@@ -141,7 +141,7 @@ function recovered({ frame, before, majority, members }: Situation): QuorumStep 
     about: 'lamp',
     title: traffic.lost === 0 ? 'No acknowledged write was lost' : 'Writes were lost, which is a bug',
     fact: isMeasured
-      ? `${leader} is the leader in term ${leaderTerm(frame)}, after ${duration(failover.durationMs)} without writes. The test client reads back what it writes: ${traffic.acknowledged} acknowledged, ${traffic.lost} lost.`
+      ? `${leader} is the leader in term ${leaderTerm(frame)}, after ${describeDuration(failover.durationMs)} without writes. The test client reads back what it writes: ${traffic.acknowledged} acknowledged, ${traffic.lost} lost.`
       : 'The members are reading their logs from their disks…',
     explanation: `Each acknowledged write was on ${majority} of ${members} disks, and a new leader needs ${majority} of ${members} votes. Any two majorities share a member, and that member refuses its vote to a candidate that lacks the write. Losing the quorum stops the cluster, but it loses nothing.`,
     source: 'raft/election.ts',
@@ -150,6 +150,6 @@ function recovered({ frame, before, majority, members }: Situation): QuorumStep 
   }
 }
 
-function runningMembers({ members }: Frame): readonly string[] {
+function runningMembers({ members }: DashboardFrame): readonly string[] {
   return members.filter(({ term }) => term !== null).map(({ name }) => name)
 }

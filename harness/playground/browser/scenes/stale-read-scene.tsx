@@ -1,20 +1,20 @@
 /** The third scene: fast-check finds and shrinks a stale read, and linearizable reads repair it. */
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { Card, Status } from '../../../../cluster/dashboard/browser/parts.tsx'
+import { Card, StatusBadge } from '../../../../cluster/dashboard/browser/parts.tsx'
 import { messageOf } from '../../../../lib/platform/assert.ts'
 import { usePlayer } from '../../../../lib/trace/browser/player-state.ts'
-import { Player } from '../../../../lib/trace/browser/player.tsx'
+import { TracePlayer } from '../../../../lib/trace/browser/player.tsx'
 import type { Trace } from '../../../../lib/trace/trace.ts'
 import { counted } from '../../../../lib/trace/wording.ts'
-import type { SearchResult, SearchTrial, StaleReadSearch } from '../../protocol.ts'
+import type { PropertySearchResult, SearchTrial, StaleReadSearch } from '../../protocol.ts'
 import { WorkerClient } from '../../worker-client.ts'
 import { startWorker } from '../workers.ts'
 import { SceneCard, type SceneProps, type SceneStep } from './scene-card.tsx'
 
 interface Search {
   readonly trials: readonly SearchTrial[]
-  readonly result?: SearchResult
+  readonly result?: PropertySearchResult
   readonly error?: string
 }
 
@@ -92,7 +92,7 @@ function Trials({ trials }: { readonly trials: readonly SearchTrial[] }): VNode 
     <ol class="trials" aria-label="Runs">
       {trials.map(({ faults, operations, result }) => (
         <li title={faults.join('\n')}>
-          <Status
+          <StatusBadge
             tone={trialTones[result]}
             text={`${counted(faults.length, 'partition')}, ${counted(operations, 'operation')}: ${trialWords[result]}`}
           />
@@ -103,7 +103,7 @@ function Trials({ trials }: { readonly trials: readonly SearchTrial[] }): VNode 
 }
 
 function Counterexample({ trace }: { readonly trace: Trace }): VNode {
-  return <Player player={usePlayer(trace)} />
+  return <TracePlayer player={usePlayer(trace)} />
 }
 
 const opening: SceneStep = {

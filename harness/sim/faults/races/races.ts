@@ -20,7 +20,7 @@
 import type { Kind } from '../../../../lib/api/kind.ts'
 import { expired, failedValidation, isConflict } from '../../../../lib/api/meta/status.ts'
 import { objectKey, type WatchStream } from '../../../../lib/client/index.ts'
-import type { ApiBackend, Collection, Write } from '../../../../lib/client/model/api-backend.ts'
+import type { ApiBackend, Collection, ApiWrite } from '../../../../lib/client/model/api-backend.ts'
 import { isLogged } from '../../../../lib/client/model/object-log.ts'
 import { accountOf } from '../../../../controllers/accounts.ts'
 import { sleep } from '../../../../lib/platform/clock.ts'
@@ -33,8 +33,8 @@ import { collector } from '../../../workloads/applications.ts'
 import type { RequestFaults } from '../request-faults.ts'
 import type { Simulation } from '../../run/simulation.ts'
 import { noteRequest } from '../../search/focus/probes.ts'
-import { type Aim, isStuckCounter, racesAt, sitePrefixes, stuckBefore } from './aim.ts'
-import { type Change, Rival, type RivalOptions, type Subject } from './rival.ts'
+import { type TargetState, isStuckCounter, racesAt, sitePrefixes, stuckBefore } from './target-state.ts'
+import { type RivalChange, Rival, type RivalOptions, type RaceSubject } from './rival.ts'
 
 const hiddenMs = [30, 30, 300, 300, 1500, 1500, 4000, 7000]
 const hiddenMsMax = Math.max(...hiddenMs)
@@ -47,7 +47,7 @@ const deposeWithinMs = 4000
 const pollMs = 20
 /** The longest backoff of a reflector. */
 const relistMsMax = 6000
-const firstChanges: readonly (Change | undefined)[] = [
+const firstChanges: readonly (RivalChange | undefined)[] = [
   undefined,
   'touch',
   'raise',
@@ -55,14 +55,14 @@ const firstChanges: readonly (Change | undefined)[] = [
   'replace',
   'replace',
 ]
-const secondChanges: readonly (Change | undefined)[] = [undefined, 'touch', 'delete', 'disown', 'copy']
+const secondChanges: readonly (RivalChange | undefined)[] = [undefined, 'touch', 'delete', 'disown', 'copy']
 
 const text = new TextDecoder()
 
 /** Runs `meanwhile`, and lets a request take effect afterwards. */
 type Hold = (meanwhile: () => Promise<unknown>) => Promise<unknown>
 
-type Request = Collection & Pick<Write, 'name'> & Partial<Pick<Write, 'body'>>
+type Request = Collection & Pick<ApiWrite, 'name'> & Partial<Pick<ApiWrite, 'body'>>
 
 interface Sender {
   readonly process: SimProcess
@@ -73,7 +73,7 @@ interface Sender {
 
 export interface RaceOptions extends RivalOptions {
   readonly faults: RequestFaults
-  readonly aim?: Aim | undefined
+  readonly aim?: TargetState | undefined
 }
 
 export class Races {
@@ -87,14 +87,14 @@ export class Races {
   /** By role and kind. */
   readonly #hiddenUntilMs = new Map<string, number>()
   #mayHide = true
-  #aim: string | undefined
+  #targetCounter: string | undefined
   /** What to do before the next commit of a key, by its prefix. Undefined without real apiservers. */
   #beforeCommit: Map<string, () => Promise<unknown>> | undefined
 
   constructor(simulation: Simulation, options: RaceOptions) {
     this.#simulation = simulation
     this.#options = options
-    this.#aim = options.aim?.counter
+    this.#targetCounter = options.aim?.counter
     this.#random = simulation.world.random.fork(`races ${options.aim?.attempt ?? 0}`)
     this.#rival = new Rival(options, { random: this.#random, clock: simulation.outside.clock })
     options.objects.onChange(({ kind, causes }) => {
@@ -153,13 +153,13 @@ export class Races {
     const isGone = this.#rival.canRestore(subjectOf(request))
     const hold: Hold = (meanwhile) => meanwhile().then(send)
     for (const change of this.#options.faults.isInPeriod ? this.#rival.upsets(subjectOf(request)) : []) {
-      const isAimed = this.#aim === sitePrefixes[change] + site
+      const isAimed = this.#targetCounter === sitePrefixes[change] + site
       sometimesAt(sitePrefixes[change] + site, isAimed)
-      if (isAimed) return this.#raceOnAim(change, request, hold)
+      if (isAimed) return this.#raceAtTarget(change, request, hold)
     }
     const response =
-      (isGone && this.#aim === counter
-        ? this.#raceOnAim('replace', request, hold)
+      (isGone && this.#targetCounter === counter
+        ? this.#raceAtTarget('replace', request, hold)
         : this.#race(sender, site, request, hold)) ?? send()
     if (isGone)
       count(
@@ -169,14 +169,14 @@ export class Races {
     return response
   }
 
-  #write(sender: Sender, write: Write, send: () => Promise<unknown>): Promise<unknown> {
+  #write(sender: Sender, write: ApiWrite, send: () => Promise<unknown>): Promise<unknown> {
     const site = siteOf(sender.author, write.verb, write)
     const counter = sitePrefixes.write + site
     const isGuarded = isLogged(write.kind) && write.verb !== 'create' && hasPrecondition(write)
     const hold: Hold = (meanwhile) => this.#holdWrite(write, send, meanwhile)
     const response =
-      (isGuarded && this.#aim === counter
-        ? this.#raceOnAim(preconditionOf(write, 'resourceVersion') ? 'touch' : 'replace', write, hold)
+      (isGuarded && this.#targetCounter === counter
+        ? this.#raceAtTarget(preconditionOf(write, 'resourceVersion') ? 'touch' : 'replace', write, hold)
         : this.#race(sender, site, write, hold)) ?? send()
     // A failed precondition is usually a conflict, but a patch that names another uid fails validation.
     const isStopped = (error: unknown): boolean => isConflict(error) || failedValidation(error)
@@ -243,8 +243,8 @@ export class Races {
     return response
   }
 
-  #raceOnAim(change: Change, request: Request, hold: Hold): Promise<unknown> {
-    this.#aim = undefined
+  #raceAtTarget(change: RivalChange, request: Request, hold: Hold): Promise<unknown> {
+    this.#targetCounter = undefined
     const subject = subjectOf(request)
     return hold(() => this.#delaying(this.#rival.force(change, subject))).finally(() => {
       // After the faults, delete the replacement. The users may have cleaned up already, and would leave it.
@@ -266,11 +266,11 @@ export class Races {
     if (!faults.isActive('race')) return false
     const ordinal = (this.#requestCounts.get(site) ?? 0) + 1
     this.#requestCounts.set(site, ordinal)
-    const odds = this.#aim === racesAt(site) ? Math.ceil(ordinal / 5) : ordinal
+    const odds = this.#targetCounter === racesAt(site) ? Math.ceil(ordinal / 5) : ordinal
     return faults.occurs('race') && this.#random.int(odds) === 0
   }
 
-  #stepOf(change: Change | undefined, subject: Subject | undefined): () => Promise<void> {
+  #stepOf(change: RivalChange | undefined, subject: RaceSubject | undefined): () => Promise<void> {
     return async () => {
       if (!change || !subject || !this.#options.faults.isActive('race')) return
       this.#simulation.world.log('world', 'race', `${change} ${subject.kind.kind} ${subject.key}`)
@@ -316,7 +316,7 @@ export class Races {
   }
 
   async #holdWrite(
-    write: Write,
+    write: ApiWrite,
     send: () => Promise<unknown>,
     meanwhile: () => Promise<unknown>,
   ): Promise<unknown> {
@@ -372,7 +372,7 @@ function isLiveList({ author }: Sender, { namespace }: Collection): boolean {
   return namespace !== undefined && author.endsWith('-controller') && !listsAllKinds
 }
 
-function subjectOf({ kind, namespace, name }: Request): Subject {
+function subjectOf({ kind, namespace, name }: Request): RaceSubject {
   return { kind, key: objectKey(namespace, name) }
 }
 

@@ -6,9 +6,9 @@
 import type { Kind, KubeObject } from '../../../../lib/api/kind.ts'
 import { trusted, valueAt } from '../../../../lib/api/meta/json.ts'
 import { ApiError } from '../../../../lib/api/meta/status.ts'
-import { type ApiClient, type DeleteCallOptions, splitKey } from '../../../../lib/client/index.ts'
-import type { Write } from '../../../../lib/client/model/api-backend.ts'
-import type { ObjectChange, ObjectLog, Stored } from '../../../../lib/client/model/object-log.ts'
+import { type ComponentClient, type DeleteCallOptions, splitKey } from '../../../../lib/client/index.ts'
+import type { ApiWrite } from '../../../../lib/client/model/api-backend.ts'
+import type { ObjectChange, ObjectLog, LoggedObject } from '../../../../lib/client/model/object-log.ts'
 import { type Clock, sleep } from '../../../../lib/platform/clock.ts'
 import { NetworkError } from '../../../../lib/platform/network.ts'
 import type { Platform } from '../../../../lib/platform/platform.ts'
@@ -16,23 +16,23 @@ import { pick, type Random } from '../../../../lib/platform/random.ts'
 import { namespacePrefix } from '../../run/playback.ts'
 
 /** The name of an object, which need not exist. */
-export interface Subject {
+export interface RaceSubject {
   readonly kind: Kind
   readonly key: string
 }
 
-export type Change = 'touch' | 'raise' | 'delete' | 'replace' | 'disown' | 'copy'
+export type RivalChange = 'touch' | 'raise' | 'delete' | 'replace' | 'disown' | 'copy'
 
 export interface RivalOptions {
   readonly objects: ObjectLog
-  readonly api: ApiClient
+  readonly api: ComponentClient
   /** Whether the garbage collector runs. Without it, only a background deletion can finish. */
   readonly hasCollector: boolean
 }
 
 export class Rival {
   readonly #objects: ObjectLog
-  readonly #api: ApiClient
+  readonly #api: ComponentClient
   readonly #random: Random
   readonly #clock: Clock
   readonly #policies: readonly DeleteCallOptions['propagationPolicy'][]
@@ -56,7 +56,7 @@ export class Rival {
   }
 
   /** An owner or a dependent of the subject if it has any, and sometimes another object of the users. */
-  relativeOf(subject: Subject, body?: unknown): Subject | undefined {
+  relativeOf(subject: RaceSubject, body?: unknown): RaceSubject | undefined {
     const last = this.#objects.history(subject.kind, subject.key).at(-1)
     const { uid, ownerReferences = [] } =
       (last?.after ?? last?.before ?? trusted<KubeObject | undefined>(body))?.metadata ?? {}
@@ -77,30 +77,30 @@ export class Rival {
   }
 
   /** Whether the object is gone, and `replace` would bring it back. */
-  canRestore(subject: Subject): boolean {
+  canRestore(subject: RaceSubject): boolean {
     return !this.#objects.get(subject.kind, subject.key) && this.#isExpendable(subject)
   }
 
   /** The changes that are possible now, and that a reader of the object must notice. */
-  upsets(subject: Subject): readonly ('raise' | 'replace')[] {
+  upsets(subject: RaceSubject): readonly ('raise' | 'replace')[] {
     if (!this.#objects.get(subject.kind, subject.key) || !this.#isExpendable(subject)) return []
     return this.#numbersOf(subject).length > 0 ? ['raise', 'replace'] : ['replace']
   }
 
   /** An object that the run depends on is only touched, whatever `change` is. */
-  apply(change: Change, subject: Subject): Promise<void> {
+  apply(change: RivalChange, subject: RaceSubject): Promise<void> {
     return this.force(this.#isExpendable(subject) ? change : 'touch', subject)
   }
 
   /** A request that fails ends the change, and is not an error. */
-  async force(change: Change, subject: Subject): Promise<void> {
+  async force(change: RivalChange, subject: RaceSubject): Promise<void> {
     const object = this.#objects.get(subject.kind, subject.key)
     if (!object && change !== 'replace') return
     this.#changeCount += 1
     await (object ? this.#send(change, subject, object) : this.#restore(subject)).catch(ignoreRefusal)
   }
 
-  async #send(change: Change, subject: Subject, { metadata }: Stored): Promise<unknown> {
+  async #send(change: RivalChange, subject: RaceSubject, { metadata }: LoggedObject): Promise<unknown> {
     const { name, namespace } = metadata
     const client = this.#api.resource(subject.kind, namespace)
     const patch = (fields: object) => client.patch(name, { metadata: fields }, { type: 'merge' })
@@ -128,7 +128,7 @@ export class Rival {
     return this.#restore(subject)
   }
 
-  async #raise(subject: Subject): Promise<void> {
+  async #raise(subject: RaceSubject): Promise<void> {
     const { name, namespace } = splitKey(subject.key)
     const client = this.#api.resource(subject.kind, namespace)
     // Patch one field at a time, because some are immutable.
@@ -140,20 +140,20 @@ export class Rival {
   }
 
   /** The numbers at the top of the spec, if a user has created the object. */
-  #numbersOf(subject: Subject): readonly (readonly [field: string, value: number])[] {
+  #numbersOf(subject: RaceSubject): readonly (readonly [field: string, value: number])[] {
     if (this.#creationOf(subject)?.origin.author !== 'user') return []
     const spec = valueAt(this.#objects.get(subject.kind, subject.key), ['spec']) ?? {}
     return Object.entries(spec).filter(([, value]) => typeof value === 'number')
   }
 
-  async #restore(subject: Subject): Promise<unknown> {
+  async #restore(subject: RaceSubject): Promise<unknown> {
     const original = trusted<KubeObject | undefined>(this.#creationOf(subject)?.body)
     const { name, namespace } = splitKey(subject.key)
     const client = this.#api.resource(subject.kind, namespace)
     return original && client.create({ ...original, metadata: { ...original.metadata, name } })
   }
 
-  #creationOf({ kind, key }: Subject): Write | undefined {
+  #creationOf({ kind, key }: RaceSubject): ApiWrite | undefined {
     const creation = this.#objects.history(kind, key).findLast(({ before }) => !before)
     return creation?.causes.find(({ verb }) => verb === 'create')
   }
@@ -162,7 +162,7 @@ export class Rival {
    * Whether the run can do without the object. It needs the cluster's own objects and those of a workload's
    * setup, which nothing would create again.
    */
-  #isExpendable(subject: Subject): boolean {
+  #isExpendable(subject: RaceSubject): boolean {
     const write = this.#creationOf(subject)
     if (!write || trusted<KubeObject>(write.body).metadata.annotations?.['serial']?.startsWith('setup'))
       return false

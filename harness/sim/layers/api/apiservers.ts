@@ -1,6 +1,6 @@
 /** Supervised apiservers, and audited clients of them. */
 import type { ApiserverConfig } from '../../../../apiserver/index.ts'
-import type { ApiClient } from '../../../../lib/client/index.ts'
+import type { ComponentClient } from '../../../../lib/client/index.ts'
 import type { ApiBackend } from '../../../../lib/client/model/api-backend.ts'
 import type { ObjectLog } from '../../../../lib/client/model/object-log.ts'
 import {
@@ -17,15 +17,18 @@ import { planeNames } from '../../scenarios/scenario.ts'
 import type { Simulation } from '../../run/simulation.ts'
 import { Slot } from '../../run/slot.ts'
 
-export interface Gate {
+export interface ApiserverGate {
   isClosed: boolean
 }
 
 /** Returns each apiserver's switch for the fault `stale-apiserver`. */
 export function addApiservers(
   simulation: Simulation,
-  configOf: (process: SimProcess, gate: Gate) => Pick<ApiserverConfig, 'store'> & Partial<ApiserverConfig>,
-): ReadonlyMap<string, Gate> {
+  configOf: (
+    process: SimProcess,
+    gate: ApiserverGate,
+  ) => Pick<ApiserverConfig, 'store'> & Partial<ApiserverConfig>,
+): ReadonlyMap<string, ApiserverGate> {
   const gates = new Map(planeNames.apiservers.map((name) => [name, { isClosed: false }]))
   for (const [name, gate] of gates) {
     const start = (process: SimProcess) =>
@@ -51,7 +54,7 @@ export function userClients(
   simulation: Simulation,
   audit: Audit,
   adjust: (backend: ApiBackend) => ApiBackend,
-): readonly ApiClient[] {
+): readonly ComponentClient[] {
   const { apiservers } = planeNames
   return [...apiservers.map((name) => [name]), apiservers].map((servers, index) => {
     const client = simApiClient({ platform: simulation.outside, apiservers: servers }, adminIdentity, 'user')
@@ -59,7 +62,7 @@ export function userClients(
   })
 }
 
-export function guestClients({ outside: platform }: Simulation): readonly ApiClient[] {
+export function guestClients({ outside: platform }: Simulation): readonly ComponentClient[] {
   return planeNames.apiservers.map((name) =>
     simApiClient({ platform, apiservers: [name] }, userIdentity(guestName), 'guest'),
   )

@@ -3,7 +3,7 @@
  * and every change of the store.
  */
 import { services } from '../../../../lib/api/core/service.ts'
-import type { ApiClient } from '../../../../lib/client/index.ts'
+import type { ComponentClient } from '../../../../lib/client/index.ts'
 import { ObjectLog } from '../../../../lib/client/model/object-log.ts'
 import { isOfKind } from '../../../../lib/faults/active/fault-target.ts'
 import type { Nemesis } from '../../../../lib/faults/nemesis.ts'
@@ -16,7 +16,7 @@ import { smallRanges } from '../../../workloads/requests.ts'
 import {
   type ActionScenario,
   actionLayer,
-  defaultSettings,
+  defaultScenarioSettings,
   drawSettings,
   sampleSchedule,
 } from '../../scenarios/action-scenario.ts'
@@ -29,12 +29,12 @@ import {
 import { createNemesis } from '../../faults/sim-target.ts'
 import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { ModelLink } from '../../run/model-link.ts'
-import { namespacePrefix, Playback } from '../../run/playback.ts'
+import { namespacePrefix, ActionPlayback } from '../../run/playback.ts'
 import { planeNames } from '../../scenarios/scenario.ts'
 import { Simulation } from '../../run/simulation.ts'
 import { Slot } from '../../run/slot.ts'
-import { addApiservers, auditOf, type Gate, guestClients, userClients } from './apiservers.ts'
-import { apiserverLimits, type Limits, limitChoices, withClientLimits } from './limits.ts'
+import { addApiservers, auditOf, type ApiserverGate, guestClients, userClients } from './apiservers.ts'
+import { apiserverLimits, type SimApiserverLimits, limitChoices, withClientLimits } from './limits.ts'
 import { modelStoreClient } from './model-store-client.ts'
 
 const choices = {
@@ -112,7 +112,7 @@ async function run(scenario: ApiScenario, options: LayerRunOptions): Promise<Sim
     withClientLimits(backend, settings),
   )
   const horizonMs = (): number => faults.horizonMs()
-  const playback = new Playback(simulation, {
+  const playback = new ActionPlayback(simulation, {
     objects,
     actions,
     clients,
@@ -146,7 +146,7 @@ interface Parts {
 
 export function assemble(
   simulation: Simulation,
-  options: Partial<Limits> & {
+  options: Partial<SimApiserverLimits> & {
     readonly hasProgress: boolean
     readonly rates: RequestFaultRates
     readonly faultsEndMs: number
@@ -163,8 +163,8 @@ export function assemble(
     recoveryMs: 1000,
     strikes: () => nemesis.injections,
   })
-  const limits = apiserverLimits({ ...defaultSettings(limitChoices), ...options })
-  const watchGates: ReadonlyMap<string, Gate> = addApiservers(simulation, (process, gate) => ({
+  const limits = apiserverLimits({ ...defaultScenarioSettings(limitChoices), ...options })
+  const watchGates: ReadonlyMap<string, ApiserverGate> = addApiservers(simulation, (process, gate) => ({
     ...smallRanges,
     serviceCidr,
     ...limits,
@@ -199,7 +199,11 @@ export function bootstrapChanges(): Promise<ModelStore['changes']> {
 }
 
 /** Checks that a quiet watch gets bookmarks. Without them, it would fall out of the window and list again. */
-async function awaitBookmark(simulation: Simulation, api: ApiClient, intervalMs: number): Promise<void> {
+async function awaitBookmark(
+  simulation: Simulation,
+  api: ComponentClient,
+  intervalMs: number,
+): Promise<void> {
   await simulation.eventually('a bookmark', 60_000, async () => {
     const watch = await api.resource(services, 'unused').watch({ allowWatchBookmarks: true })
     const event = await Promise.race([watch.read(), simulation.sleep(intervalMs + 100)])
@@ -209,7 +213,11 @@ async function awaitBookmark(simulation: Simulation, api: ApiClient, intervalMs:
 }
 
 /** Every address and node port that no Service uses must be available, whatever failed earlier. */
-async function claimFreeValues(simulation: Simulation, objects: ObjectLog, api: ApiClient): Promise<void> {
+async function claimFreeValues(
+  simulation: Simulation,
+  objects: ObjectLog,
+  api: ComponentClient,
+): Promise<void> {
   // Wait for the requests that were held back, or that an apiserver is still retrying.
   await simulation.sleep(25_000)
   for (const { machine } of simulation.slots.values()) machine.clock.wallOffsetMs += orphanAgeMs

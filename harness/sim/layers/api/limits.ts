@@ -18,9 +18,9 @@ export const limitChoices = {
   watchSeconds: [300, 2],
 } as const
 
-export type Limits = Readonly<Record<keyof typeof limitChoices, number>>
+export type SimApiserverLimits = Readonly<Record<keyof typeof limitChoices, number>>
 
-export function apiserverLimits(limits: Limits): Partial<ApiserverConfig> {
+export function apiserverLimits(limits: SimApiserverLimits): Partial<ApiserverConfig> {
   return {
     cacheLimits: {
       ring: {
@@ -41,7 +41,7 @@ export function apiserverLimits(limits: Limits): Partial<ApiserverConfig> {
 /** Shortens the pages and watches of informers. */
 export function withClientLimits(
   backend: ApiBackend,
-  { clientPage, watchSeconds }: Pick<Limits, 'clientPage' | 'watchSeconds'>,
+  { clientPage, watchSeconds }: Pick<SimApiserverLimits, 'clientPage' | 'watchSeconds'>,
 ): ApiBackend {
   return {
     ...backend,

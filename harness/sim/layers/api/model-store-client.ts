@@ -1,6 +1,6 @@
 /** A client of the model store, with the failures that the real client can report. */
 import {
-  type CallOptions,
+  type StoreCallOptions,
   type StoreClient,
   StoreError,
   type StoreErrorCode,
@@ -38,7 +38,7 @@ export function modelStoreClient(
   }
   const call = <T>(
     lostAs: StoreErrorCode,
-    { signal, timeoutMs = timeoutMsDefault }: CallOptions,
+    { signal, timeoutMs = timeoutMsDefault }: StoreCallOptions,
     serve: () => T,
   ): Promise<T> =>
     link.call({

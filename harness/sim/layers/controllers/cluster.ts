@@ -6,8 +6,8 @@ import { leases } from '../../../../lib/api/coordination/lease.ts'
 import { pods } from '../../../../lib/api/core/pod.ts'
 import { resourceQuotas } from '../../../../lib/api/core/resource-quota.ts'
 import { fieldOf, isArray } from '../../../../lib/api/meta/json.ts'
-import type { ApiClient } from '../../../../lib/client/index.ts'
-import type { ApiBackend, Origin } from '../../../../lib/client/model/api-backend.ts'
+import type { ComponentClient } from '../../../../lib/client/index.ts'
+import type { ApiBackend, RequestOrigin } from '../../../../lib/client/model/api-backend.ts'
 import type { ObjectChange, ObjectLog } from '../../../../lib/client/model/object-log.ts'
 import {
   type Placement,
@@ -21,16 +21,16 @@ import type { Component, Platform } from '../../../../lib/platform/platform.ts'
 import { type SimProcess, simTokenKey } from '../../../../lib/platform/sim/index.ts'
 import { guardService } from '../../../../lib/platform/sim/zombie-guard.ts'
 import { describeDifference, isAlike } from '../../../checkers/audit/write-checks.ts'
-import { type Action, workloadsOf } from '../../../workloads/actions.ts'
+import { type UserAction, workloadsOf } from '../../../workloads/actions.ts'
 import { collector } from '../../../workloads/applications.ts'
 import { networkPoliciesWorkload } from '../../../workloads/network-policies.ts'
 import type { RequestFaults } from '../../faults/request-faults.ts'
-import { failingOnErrors, Playback } from '../../run/playback.ts'
+import { failingOnErrors, ActionPlayback } from '../../run/playback.ts'
 import { type RaceOptions, Races } from '../../faults/races/races.ts'
 import { planeNames } from '../../scenarios/scenario.ts'
 import type { Simulation } from '../../run/simulation.ts'
 import { Slot } from '../../run/slot.ts'
-import { Containers } from './containers.ts'
+import { FakeNodeContainers } from './containers.ts'
 import { LeaseHolders } from './lease-holders.ts'
 import { ModelProxy } from './model-proxy.ts'
 
@@ -46,17 +46,17 @@ const certificate = '-----BEGIN CERTIFICATE-----\nMAcwADAAAwEA\n-----END CERTIFI
 const startupWrites = /\/namespaces\/kube-system\/serviceaccounts/
 const candidateNames = [...planeNames.controllerManagers, ...planeNames.schedulers]
 
-export interface ClusterOptions {
+export interface ControllersClusterOptions {
   readonly objects: ObjectLog
-  readonly actions: readonly Action[]
-  readonly userClients: readonly ApiClient[]
+  readonly actions: readonly UserAction[]
+  readonly userClients: readonly ComponentClient[]
   /** Wraps or replaces a component's client of the real apiservers, and puts `adjust` around its backend. */
   readonly connect: (
     process: SimProcess,
-    client: ApiClient,
-    originOf: () => Origin,
+    client: ComponentClient,
+    originOf: () => RequestOrigin,
     adjust: (backend: ApiBackend) => ApiBackend,
-  ) => ApiClient
+  ) => ComponentClient
   readonly faults: RequestFaults
   readonly aim?: RaceOptions['aim']
   readonly terminateMs: number
@@ -64,17 +64,17 @@ export interface ClusterOptions {
   readonly controllers?: readonly string[]
 }
 
-export class Cluster {
+export class ControllersCluster {
   readonly leaseHolders: LeaseHolders
   readonly races: Races
   readonly #simulation: Simulation
-  readonly #options: ClusterOptions
+  readonly #options: ControllersClusterOptions
   readonly #proxy: ModelProxy | undefined
-  readonly #containers: Containers
-  readonly #playback: Playback
+  readonly #containers: FakeNodeContainers
+  readonly #playback: ActionPlayback
 
   /** Only the controllers that the actions need are enabled. */
-  constructor(simulation: Simulation, options: ClusterOptions) {
+  constructor(simulation: Simulation, options: ControllersClusterOptions) {
     const { objects, actions, userClients: clients, faults } = options
     const needed = workloadsOf(actions).flatMap((workload) => workload.controllers)
     const controllers = [...new Set(['node-lifecycle-controller', ...(options.controllers ?? []), ...needed])]
@@ -90,9 +90,9 @@ export class Cluster {
     })
     const hasPolicies = workloadsOf(actions).includes(networkPoliciesWorkload)
     this.#proxy = hasPolicies ? new ModelProxy(simulation, objects) : undefined
-    this.#containers = new Containers(simulation, objects, options.terminateMs, this.#proxy)
+    this.#containers = new FakeNodeContainers(simulation, objects, options.terminateMs, this.#proxy)
     const components = [...controllers, 'scheduler', 'kubelet']
-    this.#playback = new Playback(simulation, {
+    this.#playback = new ActionPlayback(simulation, {
       objects,
       actions,
       clients,

@@ -5,17 +5,17 @@ import { pods } from '../../../../lib/api/core/pod.ts'
 import { asKind } from '../../../../lib/api/meta/as-kind.ts'
 import type { Pod } from '../../../../lib/api/persisted.ts'
 import type { ObjectChange, ObjectLog } from '../../../../lib/client/model/object-log.ts'
-import { podCidrOf } from '../../../../cluster/library/simulated/components.ts'
+import { simulatedPodCidrOf } from '../../../../cluster/library/simulated/components.ts'
 import { createFakeNodeHost, type FakeNodeHost } from '../../../../kubelet/index.ts'
 import type { ContainerOwner, ContainerRecord } from '../../../../kubelet/runtime/oci-runtime.ts'
 import { unless } from '../../../checkers/invariants/invariant.ts'
 import { deepEqual } from '../../../../lib/api/meta/json.ts'
 import { flakyCommand } from '../../../workloads/variants/pods.ts'
 import { planeNames } from '../../scenarios/scenario.ts'
-import type { Problem, Simulation } from '../../run/simulation.ts'
+import type { UnmetCondition, Simulation } from '../../run/simulation.ts'
 import type { ModelProxy } from './model-proxy.ts'
 
-export class Containers {
+export class FakeNodeContainers {
   readonly hosts = new Map<string, FakeNodeHost>()
   readonly #simulation: Simulation
   readonly #objects: ObjectLog
@@ -35,7 +35,7 @@ export class Containers {
         name: `${name}-hardware`,
         machine: world.machine(`${name}-hardware`),
       })
-      const host = createFakeNodeHost(hardware.platform, { podCidr: podCidrOf(name), terminateMs })
+      const host = createFakeNodeHost(hardware.platform, { podCidr: simulatedPodCidrOf(name), terminateMs })
       this.hosts.set(name, host)
       const create = host.runtime.create.bind(host.runtime)
       host.runtime.create = (spec) => {
@@ -67,7 +67,7 @@ export class Containers {
   }
 
   /** Describes a difference between what runs and what the pods report. */
-  async findMismatch(): Promise<Problem> {
+  async findMismatch(): Promise<UnmetCondition> {
     for (const [name, host] of this.hosts) {
       if (!this.#objects.get(nodes, name)) return `${name} has not registered`
       const running = (await host.runtime.list()).filter(({ state }) => state === 'running')
@@ -89,8 +89,8 @@ export class Containers {
     return undefined
   }
 
-  #check(find: Promise<Problem>): void {
-    const report = (problem: Problem): void => {
+  #check(find: Promise<UnmetCondition>): void {
+    const report = (problem: UnmetCondition): void => {
       if (problem !== undefined) this.#simulation.violate('containers', problem)
     }
     this.#simulation.background('containers', find.then(report))
@@ -107,7 +107,7 @@ export class Containers {
       if (state !== 'exited' && changed.some(({ name }) => name === containerName)) this.#outdated.add(id)
   }
 
-  async #checkStarts(node: string, host: FakeNodeHost, podUid: string | undefined): Promise<Problem> {
+  async #checkStarts(node: string, host: FakeNodeHost, podUid: string | undefined): Promise<UnmetCondition> {
     const records = (await host.runtime.list(podUid)).filter(({ state }) => state !== 'created')
     const fresh = records.filter(({ id }) => !this.#started.has(id))
     for (const record of records) this.#started.set(record.id, record)
@@ -126,7 +126,7 @@ export class Containers {
   }
 
   /** Checks that a kubelet reports the end of a pod only after the pod's containers have exited. */
-  async #checkEnd({ key, before, after, causes }: ObjectChange): Promise<Problem> {
+  async #checkEnd({ key, before, after, causes }: ObjectChange): Promise<UnmetCondition> {
     const isEnd = before && (!after || isPodTerminal(asKind('Pod', after)))
     if (!isEnd || causes.length === 0 || causes.some(({ origin }) => origin.author !== 'kubelet'))
       return undefined
@@ -153,7 +153,10 @@ function makeProbesFlaky({ runtime }: FakeNodeHost): void {
   }
 }
 
-async function sandboxProblem(host: FakeNodeHost, { podUid, podName }: ContainerOwner): Promise<Problem> {
+async function sandboxProblem(
+  host: FakeNodeHost,
+  { podUid, podName }: ContainerOwner,
+): Promise<UnmetCondition> {
   const sandboxes = await host.network.list()
   return unless(
     sandboxes.some((sandbox) => sandbox.podUid === podUid && sandbox.isReady),
@@ -167,7 +170,7 @@ function startProblem(
   record: ContainerRecord,
   others: readonly ContainerRecord[],
   outdated: ReadonlySet<string>,
-): Problem {
+): UnmetCondition {
   const earlier = others.filter(({ containerName }) => containerName === record.containerName)
   const inits = spec.initContainers ?? []
   const index = inits.findIndex(({ name }) => name === record.containerName)

@@ -3,7 +3,7 @@
  * lost, held back and refused, and they crash and lose their Leases, while users keep changing their minds.
  */
 import { serviceUnavailable } from '../../../../lib/api/meta/status.ts'
-import { type ApiBackend, clientOf } from '../../../../lib/client/model/api-backend.ts'
+import { type ApiBackend, clientOfBackend } from '../../../../lib/client/model/api-backend.ts'
 import { discoveryClientOf, emptyClient } from '../../../../lib/client/model/discovery.ts'
 import { ModelApi } from '../../../../lib/client/model/model-api.ts'
 import { driverCallProblem } from '../../../../lib/client/model/model-driver.ts'
@@ -31,11 +31,11 @@ import {
 import { createNemesis } from '../../faults/sim-target.ts'
 import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { ModelLink } from '../../run/model-link.ts'
-import { isStuckCounter, nextAim, racesAt, stuckBefore } from '../../faults/races/aim.ts'
+import { isStuckCounter, nextTargetState, racesAt, stuckBefore } from '../../faults/races/target-state.ts'
 import { planeNames } from '../../scenarios/scenario.ts'
 import { Simulation } from '../../run/simulation.ts'
 import { Slot } from '../../run/slot.ts'
-import { Cluster } from './cluster.ts'
+import { ControllersCluster } from './cluster.ts'
 import { checkingHotLoops } from './hot-loops.ts'
 import { delayingDiscovery, modelBackend } from './model-client.ts'
 import { checkingOwnWrites } from './own-writes.ts'
@@ -88,7 +88,7 @@ export const controllersLayer: Layer<ControllersScenario> = {
   run,
   shrinkRunsMax: 150,
   aimAt: (scenario, counter, runs) => {
-    const aim = nextAim(scenario.aim, counter, runs)
+    const aim = nextTargetState(scenario.aim, counter, runs)
     const hasRaces = counter.startsWith(racesAt('')) || BigInt(scenario.seed) % 2n === 0n
     const rates = hasRaces && !isStuckCounter(counter) ? { ...scenario.rates, race: 100 } : onlyStalls
     return aim && { ...scenario, aim, ...(aim.attempt > 0 && { rates }) }
@@ -242,10 +242,10 @@ async function run(
     modelBackend(api, new ModelLink(simulation, given, process, serverName), gate)
   const user = world.startProcess({ name: 'user', machine: world.machine('user') })
   const reliable = backendOf(user, new RequestFaults(simulation, { ...timing, rates: noRequestFaults }))
-  const cluster: Cluster = new Cluster(simulation, {
+  const cluster: ControllersCluster = new ControllersCluster(simulation, {
     objects,
     actions,
-    userClients: [clientOf(reliable, () => ({ author: 'user', process: user.name }), emptyClient)],
+    userClients: [clientOfBackend(reliable, () => ({ author: 'user', process: user.name }), emptyClient)],
     faults,
     aim: scenario.aim,
     terminateMs: settings.terminateMs,
@@ -273,7 +273,7 @@ async function run(
           : backend.write(request)
       }
       const discovery = delayingDiscovery(discoveryClientOf(objects), process.platform.clock)
-      return clientOf(adjust({ ...backend, write }), originOf, discovery)
+      return clientOfBackend(adjust({ ...backend, write }), originOf, discovery)
     },
   })
   // The model API has no process, but it needs a slot so that faults find its links and its gate.

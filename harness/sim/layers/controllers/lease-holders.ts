@@ -9,7 +9,7 @@
 import { parseFencedPath, termRecordOf } from '../../../../lib/api/coordination/leader-term.ts'
 import { leases } from '../../../../lib/api/coordination/lease.ts'
 import type { Lease } from '../../../../lib/api/persisted.ts'
-import type { ObservedTerm, Write } from '../../../../lib/client/model/api-backend.ts'
+import type { ObservedTerm, ApiWrite } from '../../../../lib/client/model/api-backend.ts'
 import type { ObjectChange, ObjectLog } from '../../../../lib/client/model/object-log.ts'
 import type { Metrics } from '../../../../lib/platform/metrics.ts'
 import type { HttpClient } from '../../../../lib/platform/network.ts'
@@ -102,7 +102,7 @@ export class LeaseHolders {
     const holder = lease?.spec.holderIdentity ?? ''
     if (termRecordOf(lease)?.renewsWithinMs) this.#promisers.add(holder)
     else this.#promisers.delete(holder)
-    const isDeposed = ({ options }: Write): boolean => {
+    const isDeposed = ({ options }: ApiWrite): boolean => {
       const term = options.fence?.term
       return term !== undefined && termRecordOf(this.#leaseOf(term.leaseName))?.id !== term.id
     }

@@ -6,15 +6,15 @@ import t from 'tap'
 import { withValueAt } from '../../../../lib/api/meta/json.ts'
 import { ApiError } from '../../../../lib/api/meta/status.ts'
 import { priorityClasses } from '../../../../lib/api/scheduling/priority-class.ts'
-import type { ApiClient } from '../../../../lib/client/index.ts'
-import { type ApiBackend, clientOf } from '../../../../lib/client/model/api-backend.ts'
+import type { ComponentClient } from '../../../../lib/client/index.ts'
+import { type ApiBackend, clientOfBackend } from '../../../../lib/client/model/api-backend.ts'
 import { emptyClient } from '../../../../lib/client/model/discovery.ts'
 import { ModelApi } from '../../../../lib/client/model/model-api.ts'
-import { ObjectLog, type Stored } from '../../../../lib/client/model/object-log.ts'
+import { ObjectLog, type LoggedObject } from '../../../../lib/client/model/object-log.ts'
 import { defined } from '../../../../lib/platform/assert.ts'
 import { describeDifference } from '../../../checkers/audit/write-checks.ts'
-import { type Action, inOwnNamespace, sampleActions } from '../../../workloads/actions.ts'
-import { workloads } from '../../../workloads/catalog.ts'
+import { type UserAction, inOwnNamespace, sampleActions } from '../../../workloads/actions.ts'
+import { simWorkloads } from '../../../workloads/catalog.ts'
 import { Users } from '../../../workloads/users.ts'
 import { auditOf, userClients } from '../api/apiservers.ts'
 import { assemble } from '../api/layer.ts'
@@ -27,7 +27,7 @@ import { modelBackend } from './model-client.ts'
 t.setTimeout(300_000)
 
 /** Requests that the model does not serve, or whose outcome depends on what a server generates. */
-function isComparable({ verb, values }: Action): boolean {
+function isComparable({ verb, values }: UserAction): boolean {
   const isGenerated =
     values['name'] === '' ||
     [
@@ -43,10 +43,10 @@ function isComparable({ verb, values }: Action): boolean {
   return !isGenerated && !['get', 'list', 'watch', 'apply', 'extend-range'].includes(verb)
 }
 
-const compared = workloads.filter(
+const compared = simWorkloads.filter(
   ({ name }) => !['allocations', 'custom-resources', 'access', 'csi'].includes(name),
 )
-const beyondQuota = ['a', 'ab', 'b', 'c', 'a'].map((name): Action => {
+const beyondQuota = ['a', 'ab', 'b', 'c', 'a'].map((name): UserAction => {
   const values = { name, tier: 'front', isHeld: false, dryRun: false, isNeighbour: false }
   return { atMs: 0, user: 0, workload: 'admission', verb: 'create', values }
 })
@@ -80,7 +80,7 @@ async function play(server: 'model' | 'real') {
       return response
     },
   })
-  let client: ApiClient
+  let client: ComponentClient
   if (server === 'real') {
     store.listeners.add(({ event }) => objects.recordKey(event.kv, event.type === 'delete'))
     client = defined(userClients(simulation, auditOf(simulation, objects), recording)[0], 'a client')
@@ -94,7 +94,7 @@ async function play(server: 'model' | 'real') {
     )
     const originOf = () => ({ author: 'user', process: 'user' })
     client = auditOf(simulation, objects).client(
-      clientOf(backend, originOf, emptyClient),
+      clientOfBackend(backend, originOf, emptyClient),
       originOf,
       recording,
     )
@@ -138,7 +138,7 @@ function outcomeOf(error: unknown) {
 }
 
 /** Without generated values, and without the token volume that the model does not add to pods. */
-function comparable(object: Stored): unknown {
+function comparable(object: LoggedObject): unknown {
   const text = JSON.stringify(withValueAt(object, ['metadata', 'managedFields'], []))
   const ignored =
     /^(uid|clusterIPs?|serviceAccount(Name)?|volumeMounts|deletionTimestamp|disruptedPods|.*controller-uid)$/

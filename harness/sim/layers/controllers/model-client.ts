@@ -8,7 +8,7 @@ import {
   tooManyRequests,
 } from '../../../../lib/api/meta/status.ts'
 import type {
-  ApiClient,
+  ComponentClient,
   CallOptions,
   ListOptions,
   WatchEvent,
@@ -18,7 +18,7 @@ import type {
 import type { ApiBackend, Collection } from '../../../../lib/client/model/api-backend.ts'
 import type { ModelApi } from '../../../../lib/client/model/model-api.ts'
 import { isLogged } from '../../../../lib/client/model/object-log.ts'
-import { Selection } from '../../../../lib/client/model/read-model.ts'
+import { ModelSelection } from '../../../../lib/client/model/read-model.ts'
 import { assert } from '../../../../lib/platform/assert.ts'
 import { type Clock, sleep } from '../../../../lib/platform/clock.ts'
 import { NetworkError } from '../../../../lib/platform/network.ts'
@@ -46,7 +46,7 @@ function refuseSometimes(faults: ModelLink['faults']): void {
 }
 
 /** Discovery takes time, in which a controller can act on the kinds that it already knows. */
-export function delayingDiscovery(client: ApiClient, clock: Clock): ApiClient {
+export function delayingDiscovery(client: ComponentClient, clock: Clock): ComponentClient {
   return {
     ...client,
     read: async (path, options) => {
@@ -137,7 +137,7 @@ function openWatch(
 ): WatchStream<KubeObject> {
   const { faults, process } = link
   const { signal, timeoutSeconds = 30, allowWatchBookmarks } = options
-  const selection = new Selection(api.objects, collection, options)
+  const selection = new ModelSelection(api.objects, collection, options)
   const notifier = new Notifier()
   let position = Number(options.resourceVersion)
   let arrived: WatchEvent<KubeObject>[] = []

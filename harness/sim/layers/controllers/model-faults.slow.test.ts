@@ -5,8 +5,8 @@
 import t from 'tap'
 import { configMaps } from '../../../../lib/api/core/config-map.ts'
 import { ApiError } from '../../../../lib/api/meta/status.ts'
-import type { ApiClient } from '../../../../lib/client/index.ts'
-import { clientOf } from '../../../../lib/client/model/api-backend.ts'
+import type { ComponentClient } from '../../../../lib/client/index.ts'
+import { clientOfBackend } from '../../../../lib/client/model/api-backend.ts'
 import { emptyClient } from '../../../../lib/client/model/discovery.ts'
 import { ModelApi } from '../../../../lib/client/model/model-api.ts'
 import { ObjectLog } from '../../../../lib/client/model/object-log.ts'
@@ -27,7 +27,7 @@ function clientsOf(
   server: 'model' | 'real',
   simulation: Simulation,
   objects: ObjectLog,
-): readonly ApiClient[] {
+): readonly ComponentClient[] {
   const { world, outside } = simulation
   const { store, faults } = assemble(simulation, { hasProgress: true, rates, faultsEndMs })
   const audit = auditOf(simulation, objects)
@@ -40,7 +40,7 @@ function clientsOf(
   const link = new ModelLink(simulation, faults, process, 'a1')
   const backend = modelBackend(new ModelApi(outside, objects), link, { isClosed: false })
   const originOf = () => ({ author: 'user', process: 'user' })
-  return [audit.client(clientOf(backend, originOf, emptyClient), originOf, (audited) => audited)]
+  return [audit.client(clientOfBackend(backend, originOf, emptyClient), originOf, (audited) => audited)]
 }
 
 /** Clients treat a refusal, an expiry and an unknown outcome differently, whatever the code. */

@@ -9,7 +9,7 @@ import type { ObjectLog } from '../../../../lib/client/model/object-log.ts'
 import type { ContainerOwner } from '../../../../kubelet/runtime/oci-runtime.ts'
 import type { Address } from '../../../../lib/platform/network.ts'
 import { listenForKubelet } from '../../../../addons/proxy/policy-port.ts'
-import type { Problem, Simulation } from '../../run/simulation.ts'
+import type { UnmetCondition, Simulation } from '../../run/simulation.ts'
 
 /** How long a policy takes to be enforced. It is longer than a pod takes to start. */
 const delayMs = 700
@@ -44,7 +44,7 @@ export class ModelProxy {
    * Checks that a container starts only after the rules of each policy that is older than its pod. No stale
    * cache excuses an earlier start.
    */
-  startProblem({ podNamespace, podName, podUid }: ContainerOwner): Problem {
+  startProblem({ podNamespace, podName, podUid }: ContainerOwner): UnmetCondition {
     const key = objectKey(podNamespace, podName)
     const creation = this.#objects.history(pods, key).find(({ after }) => after?.metadata.uid === podUid)
     const missing = this.#objects

@@ -9,8 +9,8 @@ import { pods } from '../../../../lib/api/core/pod.ts'
 import { resourceQuotas } from '../../../../lib/api/core/resource-quota.ts'
 import type { Resource } from '../../../../lib/api/kind.ts'
 import { ownerReferenceFor } from '../../../../lib/api/meta/owner.ts'
-import type { ApiClient, DeleteCallOptions } from '../../../../lib/client/index.ts'
-import { templateOf } from '../../../workloads/manifests.ts'
+import type { ComponentClient, DeleteCallOptions } from '../../../../lib/client/index.ts'
+import { sampleTemplateOf } from '../../../workloads/manifests.ts'
 
 /** Resolves to whether the controllers have done their part. */
 export type IsDone = () => Promise<boolean>
@@ -18,7 +18,7 @@ export type IsDone = () => Promise<boolean>
 /**
  * Begins the action in an empty namespace. `settle` waits until the controllers have seen the earlier steps.
  */
-type Errand = (api: ApiClient, namespace: string, settle: () => Promise<void>) => Promise<IsDone>
+type Errand = (api: ComponentClient, namespace: string, settle: () => Promise<void>) => Promise<IsDone>
 
 export const errandNames = ['background', 'foreground', 'orphan', 'scale-up', 'scale-down', 'refund'] as const
 export type ErrandName = (typeof errandNames)[number]
@@ -44,7 +44,7 @@ export const errands: Readonly<Record<ErrandName, Errand>> = {
     await createQuota(api, namespace, { configmaps: '5', [boatCount]: '5' })
     await settle()
     await api.resource(configMaps, namespace).delete('counted')
-    return async () => (await usageOf(api, namespace, 'configmaps')) === 0
+    return async () => (await reportedUsageOf(api, namespace, 'configmaps')) === 0
   },
 }
 
@@ -59,7 +59,7 @@ function deletion(policy: DeleteCallOptions['propagationPolicy'], leftCount: num
 }
 
 /** Creates a ConfigMap named `owner`, and its dependents. */
-export async function createFamily(api: ApiClient, namespace: string, count: number): Promise<void> {
+export async function createFamily(api: ComponentClient, namespace: string, count: number): Promise<void> {
   const maps = api.resource(configMaps, namespace)
   const owner = await maps.create({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'owner' } })
   const ownerReferences = [ownerReferenceFor(owner, configMaps)]
@@ -71,18 +71,18 @@ export async function createFamily(api: ApiClient, namespace: string, count: num
     })
 }
 
-export async function createNamespace(api: ApiClient, name: string): Promise<void> {
+export async function createNamespace(api: ComponentClient, name: string): Promise<void> {
   await api.resource(namespaces).create({ apiVersion: 'v1', kind: 'Namespace', metadata: { name } })
 }
 
-export async function createMap(api: ApiClient, namespace: string, name: string): Promise<void> {
+export async function createMap(api: ComponentClient, namespace: string, name: string): Promise<void> {
   await api
     .resource(configMaps, namespace)
     .create({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } })
 }
 
 export async function createQuota(
-  api: ApiClient,
+  api: ComponentClient,
   namespace: string,
   hard: Readonly<Record<string, string>>,
 ): Promise<void> {
@@ -92,13 +92,17 @@ export async function createQuota(
 }
 
 /** NaN while the usage is unknown. */
-export async function usageOf(api: ApiClient, namespace: string, name: string): Promise<number> {
+export async function reportedUsageOf(
+  api: ComponentClient,
+  namespace: string,
+  name: string,
+): Promise<number> {
   const { status } = await api.resource(resourceQuotas, namespace).get('quota')
   return Number(status.used?.[name])
 }
 
-export async function createReplicaSet(api: ApiClient, namespace: string, name: string): Promise<void> {
-  const template = templateOf(name, 1)
+export async function createReplicaSet(api: ComponentClient, namespace: string, name: string): Promise<void> {
+  const template = sampleTemplateOf(name, 1)
   const spec = { replicas: 1, selector: { matchLabels: template.metadata?.labels }, template }
   await api
     .resource(replicaSets, namespace)
@@ -106,8 +110,8 @@ export async function createReplicaSet(api: ApiClient, namespace: string, name: 
 }
 
 /** Creates or replaces a CRD. It serves only the last of `versions`. */
-export async function defineKind(
-  api: ApiClient,
+export async function installCustomKind(
+  api: ComponentClient,
   kind: string,
   versions: readonly string[],
 ): Promise<Resource> {

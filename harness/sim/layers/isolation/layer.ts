@@ -11,7 +11,7 @@ import {
   startSimControllers,
 } from '../../../../cluster/library/simulated/components.ts'
 import { configMaps } from '../../../../lib/api/core/config-map.ts'
-import type { ApiClient } from '../../../../lib/client/index.ts'
+import type { ComponentClient } from '../../../../lib/client/index.ts'
 import type { SimProcess } from '../../../../lib/platform/sim/index.ts'
 import { pick, seededRandom } from '../../../../lib/platform/random.ts'
 import { ModelStore } from '../../../../store/model/model-store.ts'
@@ -32,12 +32,12 @@ import {
   createNamespace,
   createQuota,
   createReplicaSet,
-  defineKind,
+  installCustomKind,
   type ErrandName,
   errandNames,
   errands,
   type IsDone,
-  usageOf,
+  reportedUsageOf,
 } from './errands.ts'
 import { kindTroubles, type Trouble, TroubledApi, troubledNamespace, troubles } from './troubles.ts'
 import { witnessController, witnessName } from './witness.ts'
@@ -123,7 +123,7 @@ async function run(
 class TroubledCluster {
   readonly #simulation: Simulation
   readonly #scenario: IsolationScenario
-  readonly #user: ApiClient
+  readonly #user: ComponentClient
   readonly #api: TroubledApi
   readonly #manager: Slot
   #namespaceCount = 0
@@ -137,7 +137,7 @@ class TroubledCluster {
     this.#api = new TroubledApi(simulation.outside.clock, this.#user, scenario.brokenKind)
     const start = (process: SimProcess) => {
       const platform = failingOnErrors(simulation, process.platform, process)
-      const wrap = (client: ApiClient): ApiClient => this.#api.wrap(client)
+      const wrap = (client: ComponentClient): ComponentClient => this.#api.wrap(client)
       const witness = witnessController(this.#user, () => {
         this.#hasWitnessWoken = true
       })
@@ -156,7 +156,7 @@ class TroubledCluster {
     simulation.slots.get('a1')?.start()
     await simulation.sleep(500)
     this.#manager.start()
-    await defineKind(this.#user, 'Boat', ['v1beta1'])
+    await installCustomKind(this.#user, 'Boat', ['v1beta1'])
     await createNamespace(this.#user, troubledNamespace)
     await createFamily(this.#user, troubledNamespace, 25)
     await createQuota(this.#user, troubledNamespace, { configmaps: '100', [boatCount]: '2' })
@@ -223,7 +223,7 @@ class TroubledCluster {
     const costs = new Map<ErrandName, number>()
     for (const name of errandNames) costs.set(name, await measure(name))
     for (let index = 0; index < unrelatedCount; index += 1) {
-      await defineKind(this.#user, `Kind${index}`, ['v1'])
+      await installCustomKind(this.#user, `Kind${index}`, ['v1'])
       await createMap(this.#user, 'default', `unrelated-${index}`)
     }
     await this.#simulation.sleep(5000)
@@ -237,10 +237,10 @@ class TroubledCluster {
   }
 
   async #requireQuotaInNewVersion(): Promise<void> {
-    const boats = await defineKind(this.#user, 'Boat', ['v1beta1', 'v1'])
+    const boats = await installCustomKind(this.#user, 'Boat', ['v1beta1', 'v1'])
     const client = this.#user.resource(boats, troubledNamespace)
     const isCounted = (count: number) => async () =>
-      (await usageOf(this.#user, troubledNamespace, boatCount)) === count
+      (await reportedUsageOf(this.#user, troubledNamespace, boatCount)) === count
     await this.#simulation.sleep(500)
     for (const name of ['a', 'b'])
       await client.create({ apiVersion: 'example.com/v1', kind: 'Boat', metadata: { name } })
@@ -265,7 +265,7 @@ class TroubledCluster {
     }
     this.#simulation.background('churn', churn())
     const isRecounted = async (): Promise<boolean> =>
-      (await usageOf(this.#user, troubledNamespace, 'configmaps')) <= 1
+      (await reportedUsageOf(this.#user, troubledNamespace, 'configmaps')) <= 1
     await this.#await('the recount of a quota', recountMs, isRecounted)
   }
 }

@@ -2,7 +2,7 @@
 import type { Resource } from '../../../../lib/api/kind.ts'
 import { trusted } from '../../../../lib/api/meta/json.ts'
 import { forbidden, internalError, timeout } from '../../../../lib/api/meta/status.ts'
-import type { ApiClient, ApiObject, WatchOptions, WatchStream } from '../../../../lib/client/index.ts'
+import type { ComponentClient, ApiObject, WatchOptions, WatchStream } from '../../../../lib/client/index.ts'
 import { deferred } from '../../../../lib/platform/async/deferred.ts'
 import { type Clock, sleep } from '../../../../lib/platform/clock.ts'
 import { deadlinesMs } from '../../../../lib/platform/timeouts/liveness.ts'
@@ -32,11 +32,11 @@ export class TroubledApi {
   requestCount = 0
   #trouble: Trouble | undefined
   readonly #clock: Clock
-  readonly #user: ApiClient
+  readonly #user: ComponentClient
   /** The plural name of the kind that the `kindTroubles` affect. */
   readonly #brokenKind: string
 
-  constructor(clock: Clock, user: ApiClient, brokenKind: string) {
+  constructor(clock: Clock, user: ComponentClient, brokenKind: string) {
     this.#clock = clock
     this.#user = user
     this.#brokenKind = brokenKind
@@ -46,7 +46,7 @@ export class TroubledApi {
     this.#trouble = trouble
   }
 
-  wrap(client: ApiClient): ApiClient {
+  wrap(client: ComponentClient): ComponentClient {
     return {
       ...client,
       read: (path, options) => {

@@ -2,12 +2,12 @@
  * A controller that shows a lost wake-up. The real controllers hide one, because their own writes queue them
  * again. This one writes nothing, and a Secret appears while its snapshot is in use.
  */
-import type { Controller } from '../../../../controllers/framework/controller.ts'
+import type { ControllerDefinition } from '../../../../controllers/framework/controller.ts'
 import { namespaces } from '../../../../lib/api/core/namespace.ts'
 import { secrets } from '../../../../lib/api/core/secret.ts'
-import { createOnce } from '../../../../controllers/framework/errors.ts'
+import { ensureCreated } from '../../../../controllers/framework/errors.ts'
 import { existence } from '../../../../controllers/framework/reads.ts'
-import type { ApiClient } from '../../../../lib/client/index.ts'
+import type { ComponentClient } from '../../../../lib/client/index.ts'
 import { sleep } from '../../../../lib/platform/clock.ts'
 
 export const witnessName = 'witness-controller'
@@ -15,7 +15,7 @@ const metadata = { namespace: 'default', name: 'late' }
 /** Long enough for the Secret to reach the cache. */
 const deliveryMs = 200
 
-export function witnessController(user: ApiClient, onSeen: () => void): Controller {
+export function witnessController(user: ComponentClient, onSeen: () => void): ControllerDefinition {
   return {
     name: witnessName,
     start: (setup) => {
@@ -27,7 +27,7 @@ export function witnessController(user: ApiClient, onSeen: () => void): Controll
         reconcile: async (context) => {
           const cache = context.read(secrets)
           await context.irreversibly(async () => {
-            await createOnce(user.resource(secrets).create({ apiVersion: 'v1', kind: 'Secret', metadata }))
+            await ensureCreated(user.resource(secrets).create({ apiVersion: 'v1', kind: 'Secret', metadata }))
             await sleep(context.platform.clock, deliveryMs, context.signal)
           })
           if (cache.get(metadata.namespace, metadata.name)) onSeen()

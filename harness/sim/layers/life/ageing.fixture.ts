@@ -15,14 +15,14 @@ import { openStoreOf } from '../../../../cluster/state/store/open-store.ts'
 import { readText } from '../../../../lib/platform/connections/http-text.ts'
 import { Simulation } from '../../run/simulation.ts'
 import { checkLeftovers } from '../../../workloads/life/leftovers.ts'
-import { differs, type Observer } from '../../../workloads/life/observer.ts'
+import { differs, type LifeObserver } from '../../../workloads/life/observer.ts'
 import * as workload from '../../../workloads/life/workload.ts'
 import type { SimLifeMachine } from './machine.ts'
 import { SimSite } from './site.ts'
 
-export const dayMs = 86_400_000
+export const simulatedDayMs = 86_400_000
 
-export interface Sample {
+export interface UsageSample {
   /** Without the content of the simulated disk. */
   readonly heapBytes: number
   readonly keys: number
@@ -51,7 +51,7 @@ export class AgeingCluster {
   readonly simulation: Simulation = new Simulation(1n)
   readonly #site = new SimSite(this.simulation, { hasPods: true })
   readonly machine: SimLifeMachine = this.#site.addMachine()
-  readonly observer: Observer = this.#site.life.observer
+  readonly observer: LifeObserver = this.#site.life.observer
   #churns = 0
 
   async start(): Promise<void> {
@@ -77,8 +77,8 @@ export class AgeingCluster {
     const schema = { openAPIV3Schema: { type: 'object' } }
     return this.#run(async () => {
       await observer.create(namespaces, { apiVersion: 'v1', kind: 'Namespace', metadata: { name } })
-      await api().resource(configMaps, name).create(workload.settingsOf(name))
-      await api().resource(secrets, name).create(workload.keysOf(name))
+      await api().resource(configMaps, name).create(workload.sampleConfigMapOf(name))
+      await api().resource(secrets, name).create(workload.sampleSecretOf(name))
       await api().resource(statefulSets, name).create(workload.database)
       await observer.create(customResourceDefinitions, {
         apiVersion: 'apiextensions.k8s.io/v1',
@@ -121,7 +121,7 @@ export class AgeingCluster {
         const found = {
           hasValidToken: status?.authenticated,
           restarts: (await observer.pod('resident')).status.containerStatuses?.[0]?.restartCount,
-          ranThisWeek: machine.platform.clock.wallMs() - Date.parse(ranAt) < 7 * dayMs,
+          ranThisWeek: machine.platform.clock.wallMs() - Date.parse(ranAt) < 7 * simulatedDayMs,
           isHealthy: (await machine.skedia('status')).status?.problems.length === 0,
         }
         return differs(found, { hasValidToken: true, restarts: 0, ranThisWeek: true, isHealthy: true })
@@ -130,7 +130,7 @@ export class AgeingCluster {
     })
   }
 
-  sample(): Promise<Sample> {
+  sample(): Promise<UsageSample> {
     return this.#run(async () => {
       const store = openStoreOf(this.machine.platform, {
         cluster: this.observer.cluster,

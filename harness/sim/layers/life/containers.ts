@@ -2,9 +2,9 @@
 import { readState } from '../../../../kubelet/state/state-files.ts'
 import { defined } from '../../../../lib/platform/assert.ts'
 import { type Files, FilesError } from '../../../../lib/platform/files.ts'
-import type { Host, HostProcess } from './host/host.ts'
+import type { Host, SimHostProcess } from './host/host.ts'
 import type { ContainerShell } from '../../../workloads/life/machine.ts'
-import { programs } from '../../../workloads/life/workload.ts'
+import { lifePrograms } from '../../../workloads/life/workload.ts'
 import type { Mounts } from './mounts.ts'
 
 /** The parts of `config.json` that matter here. */
@@ -19,7 +19,7 @@ interface Bundle {
 }
 
 interface Container {
-  readonly process: HostProcess
+  readonly process: SimHostProcess
   readonly bundle: Bundle
   readonly log: string
   hasExited: boolean
@@ -27,7 +27,7 @@ interface Container {
 
 export const cgroupMount = '/sys/fs/cgroup'
 
-export class Containers {
+export class SimContainers {
   /** The address of each network namespace, by its path. */
   readonly addresses = new Map<string, string>()
   readonly #host: () => Host
@@ -126,10 +126,10 @@ export class Containers {
     const pathOf = (path: string) => this.#pathOf(files, container, path)
     if (!files.stat(pathOf('/bin/busybox'))?.sizeBytes) return process.end(255)
     const script = bundle.process.args.at(-1)
-    process.onTerminate = script === programs.linger ? () => {} : () => process.end(0)
-    if (script === programs.fail) clock.setTimer(20, () => process.end(1))
-    if (script === programs.succeed) clock.setTimer(1000, () => process.end(0))
-    if (script !== programs.serve) return
+    process.onTerminate = script === lifePrograms.linger ? () => {} : () => process.end(0)
+    if (script === lifePrograms.fail) clock.setTimer(20, () => process.end(1))
+    if (script === lifePrograms.succeed) clock.setTimer(1000, () => process.end(0))
+    if (script !== lifePrograms.serve) return
     for (const name of ['ready', 'alive'])
       unlessRefused(() => files.write(pathOf(`/scratch/${name}`), '', { append: true }))
     unlessRefused(() =>

@@ -7,28 +7,28 @@ import type { Files } from '../../../../lib/platform/files.ts'
 import { ProcessError, type ProcessResult } from '../../../../lib/platform/processes.ts'
 import { pick, type Random } from '../../../../lib/platform/random.ts'
 import type { SimProcess, SimWorld } from '../../../../lib/platform/sim/index.ts'
-import { type Host, type HostProcess, installSystem, type Kernel } from './host/host.ts'
-import { cgroupMount, Containers } from './containers.ts'
+import { type Host, type SimHostProcess, installSystem, type Kernel } from './host/host.ts'
+import { cgroupMount, SimContainers } from './containers.ts'
 import { Mounts } from './mounts.ts'
-import { type Call, models, type System } from './programs.ts'
+import { type ProgramCall, programModels, type System } from './programs.ts'
 
 /** How long a program runs. It is long enough for an event to come between the steps of a pod's start. */
 const programMs = [1, 3, 10, 30, 80] as const
 
 export class SimKernel implements Kernel {
   readonly mounts: Mounts
-  readonly containers: Containers
+  readonly containers: SimContainers
   readonly #host: () => Host
   readonly #random: Random
   readonly #owner = { name: 'kernel', isAlive: true, isPaused: false }
   /** Owns the timers of programs, which go on if their caller is killed. */
-  #init: HostProcess | undefined
+  #init: SimHostProcess | undefined
 
   constructor(world: SimWorld, name: string, host: () => Host) {
     this.#host = host
     this.#random = world.random.fork('kernel')
     this.mounts = new Mounts(world.machine(`memory of ${name}`))
-    this.containers = new Containers(host, this.mounts)
+    this.containers = new SimContainers(host, this.mounts)
   }
 
   /** The machine's files as root sees them. */
@@ -37,7 +37,7 @@ export class SimKernel implements Kernel {
   }
 
   /** Call this only when no process is running. Returns the first process of the new boot. */
-  boot(): HostProcess {
+  boot(): SimHostProcess {
     this.mounts.clear()
     this.containers.clear()
     const { files } = this
@@ -59,8 +59,8 @@ export class SimKernel implements Kernel {
     return this.mounts.view(disk, owner)
   }
 
-  run(caller: HostProcess, call: Call): Promise<ProcessResult> | undefined {
-    const model = models[call.command]
+  run(caller: SimHostProcess, call: ProgramCall): Promise<ProcessResult> | undefined {
+    const model = programModels[call.command]
     const init = this.#init
     if (model === undefined || init === undefined) return undefined
     const { mounts, containers, files } = this
@@ -89,7 +89,7 @@ export class SimKernel implements Kernel {
   }
 
   /** For `createLinuxNodeHost`. */
-  linuxFor({ platform }: HostProcess): LinuxKernel {
+  linuxFor({ platform }: SimHostProcess): LinuxKernel {
     const { files } = platform
     const { faults } = this.#host().machine.disk
     const idle = createFakeNodeHost(platform, {

@@ -1,17 +1,17 @@
 /** A cluster's life as a layer of the simulation. The layer's name selects the components and the events. */
 import { trusted } from '../../../../lib/api/meta/json.ts'
-import { type Fault, operationNames } from '../../../../lib/faults/fault.ts'
+import { type Fault, faultOperationNames } from '../../../../lib/faults/fault.ts'
 import { messageOf } from '../../../../lib/platform/assert.ts'
 import { pick, seededRandom } from '../../../../lib/platform/random.ts'
 import type { BaseScenario, Layer } from '../layer.ts'
 import {
   between,
   checkScenario,
-  hourMs,
-  listOf,
+  scenarioMsMax,
+  listRule,
   oneOf,
   optional,
-  record,
+  recordRule,
 } from '../../../workloads/scenario-rules.ts'
 import { Simulation } from '../../run/simulation.ts'
 import { type Mix, roundsOf, sampleEvents } from '../../../workloads/life/events.ts'
@@ -30,7 +30,7 @@ interface LifeScenario extends BaseScenario {
 
 /** Up to release 0.6.0, a scenario listed its operations apart from its schedule. */
 interface SavedScenario extends LifeScenario {
-  readonly actions?: readonly { readonly kind: (typeof operationNames)[number]; readonly seed: number }[]
+  readonly actions?: readonly { readonly kind: (typeof faultOperationNames)[number]; readonly seed: number }[]
 }
 
 export function lifeLayer(scope: Mix): Layer {
@@ -40,8 +40,11 @@ export function lifeLayer(scope: Mix): Layer {
       return { scope, seed: String(seed), schedule: sampleEvents(scope, roundsPerSeed, random.int(2 ** 31)) }
     },
     parse: (value) => {
-      const action = record({ kind: oneOf(operationNames), seed: between(0, 2 ** 31) })
-      checkScenario(value, [scope], { actions: optional(listOf(action)), machines: optional(between(3, 3)) })
+      const action = recordRule({ kind: oneOf(faultOperationNames), seed: between(0, 2 ** 31) })
+      checkScenario(value, [scope], {
+        actions: optional(listRule(action)),
+        machines: optional(between(3, 3)),
+      })
       const { actions = [], ...scenario } = trusted<SavedScenario>(value)
       const listed = actions.map(
         ({ kind, seed }): Fault => ({ kind: 'operation', name: kind, seed, ...atOnce }),
@@ -49,7 +52,7 @@ export function lifeLayer(scope: Mix): Layer {
       return { ...scenario, schedule: [...listed, ...scenario.schedule] }
     },
     run: async (scenario, options) => {
-      const simulation = new Simulation(BigInt(scenario.seed), (scenario.schedule.length + 1) * hourMs)
+      const simulation = new Simulation(BigInt(scenario.seed), (scenario.schedule.length + 1) * scenarioMsMax)
       const site = new SimSite(simulation, { hasPods: scope === 'life' })
       const living = live(site, scenario).catch((error: unknown) =>
         error instanceof LifeViolation

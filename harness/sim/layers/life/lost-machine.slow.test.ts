@@ -5,8 +5,8 @@
 import t from 'tap'
 import { assert, defined, messageOf } from '../../../../lib/platform/assert.ts'
 import { nightly } from '../../../../lib/platform/testing/skip.ts'
-import { follow } from '../../../workloads/life/advice.ts'
-import { hourMs } from '../../../workloads/scenario-rules.ts'
+import { followAdvice } from '../../../workloads/life/advice.ts'
+import { scenarioMsMax } from '../../../workloads/scenario-rules.ts'
 import { Simulation } from '../../run/simulation.ts'
 import type { SimLifeMachine } from './machine.ts'
 import { SimSite } from './site.ts'
@@ -43,7 +43,7 @@ for (const [layout, all] of Object.entries(failures))
       // CI runs each operation with one failure of each layout.
       const options = { timeout, ...((row + 3) % all.length !== column && nightly) }
       void t.test(`${operation}, with a ${layout} machine: ${failure}`, { ...options }, async (t) => {
-        const simulation = new Simulation(BigInt(row), hourMs)
+        const simulation = new Simulation(BigInt(row), scenarioMsMax)
         const site = new SimSite(simulation, { hasPods: false })
         const trial = createCluster(site, layout).then(() => attempt(site, failure, operation))
         await simulation.run(
@@ -99,7 +99,7 @@ async function attempt(site: SimSite, failure: string, operation: string): Promi
   if (isOk) return `completed: ${result}`
   assert(elapsedMs < refusalMsMax, `it refuses at once, and not after ${elapsedMs} ms`)
   if (fixes.some(({ why }) => why?.includes(`${last.address}, once it runs`))) await site.life.settle()
-  else await follow(operator, first.address, fixes)
+  else await followAdvice(operator, first.address, fixes)
   await observer.sleep(7_000)
   const advised = fixes.map(({ command }) => command).join(', ')
   // The advice of a recovery makes it unnecessary.

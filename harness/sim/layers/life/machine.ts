@@ -1,7 +1,7 @@
 /** A simulated machine, on which the real supervisor runs the real components. */
-import { type ApiClient, createApiClient } from '../../../../lib/client/index.ts'
+import { type ComponentClient, createApiClient } from '../../../../lib/client/index.ts'
 import { defaultBasePort } from '../../../../cluster/host/ports.ts'
-import { programOf, withProgram } from '../../../../cluster/host/messages/hints.ts'
+import { skediaCommandOf, withProgram } from '../../../../cluster/host/messages/hints.ts'
 import { clusterIdentity } from '../../../../cluster/state/pki/identities.ts'
 import { ChangeObserver } from '../../../../cluster/library/simulated/changes.ts'
 import { isOfKind } from '../../../../lib/faults/active/fault-target.ts'
@@ -10,15 +10,15 @@ import { messageOf } from '../../../../lib/platform/assert.ts'
 import type { Address, TlsIdentity } from '../../../../lib/platform/network.ts'
 import type { Platform } from '../../../../lib/platform/platform.ts'
 import type { CommandReply } from '../../../workloads/life/advice.ts'
-import { runCommand } from './host/commands.ts'
-import { runComponent, standIns } from './host/components.ts'
+import { runSimulatedCommand } from './host/commands.ts'
+import { runSimulatedComponent, standIns } from './host/components.ts'
 import { Host, type HostOptions } from './host/host.ts'
 import type { Simulation } from '../../run/simulation.ts'
 import type { Life } from '../../../workloads/life/life.ts'
 import {
   type ContainerShell,
   type DiskTrouble,
-  type Machine,
+  type LifeMachine,
   type ProcessEntry,
   registryDirectory,
   userDirectory,
@@ -39,7 +39,7 @@ interface Options extends Pick<HostOptions, 'lan' | 'address' | 'onStep' | 'onCh
   readonly life: Life<SimLifeMachine>
 }
 
-export class SimLifeMachine implements Machine {
+export class SimLifeMachine implements LifeMachine {
   readonly root = ''
   readonly quotaBytes = 6_000_000
   /** The header of a 64-bit ELF file without program headers. */
@@ -52,7 +52,7 @@ export class SimLifeMachine implements Machine {
   readonly #simulation: Simulation
   readonly #life: Options['life']
   readonly #kernel: SimKernel
-  #client: { readonly api: ApiClient; readonly credentials: string } | undefined
+  #client: { readonly api: ComponentClient; readonly credentials: string } | undefined
 
   constructor(simulation: Simulation, { life, ...options }: Options) {
     const { world, outside } = simulation
@@ -61,7 +61,7 @@ export class SimLifeMachine implements Machine {
     const starters = hasPods
       ? realComponents(kernel, this.quotaBytes, new ChangeObserver(world.loop, ['n1', 'n2', 'n3']))
       : standIns(life.ledger)
-    const run: HostOptions['run'] = (_, process, args) => runComponent(process, args, starters)
+    const run: HostOptions['run'] = (_, process, args) => runSimulatedComponent(process, args, starters)
     const apiserverFor = () => this.#apiserver()
     this.host = new Host({ ...options, world, kernel, run, apiserverFor })
     this.#simulation = simulation
@@ -98,7 +98,7 @@ export class SimLifeMachine implements Machine {
     const deadline = simulation.outside.clock.setTimer(commandMaxMs, () =>
       simulation.violate('liveness', `skedia ${args[0]} on ${address} does not end`),
     )
-    const outcome = runCommand(this.host, args, {
+    const outcome = runSimulatedCommand(this.host, args, {
       onNote: (note) => {
         log(note)
         simulation.background('crash', this.#life.operator.repair(address, note.split(' · ')[1] ?? ''))
@@ -110,7 +110,7 @@ export class SimLifeMachine implements Machine {
     return outcome.finally(() => deadline.cancel()).then((result) => this.#requirePasteable(result))
   }
 
-  api(tls: TlsIdentity = clusterIdentity(this.platform.files, this.dir, 'admin')): ApiClient {
+  api(tls: TlsIdentity = clusterIdentity(this.platform.files, this.dir, 'admin')): ComponentClient {
     const credentials = tls.certificate + tls.certificateAuthority
     if (this.#client?.credentials === credentials) return this.#client.api
     const api = createApiClient(this.platform, {
@@ -210,7 +210,7 @@ export class SimLifeMachine implements Machine {
    * one. @throws LifeViolation
    */
   #requirePasteable(outcome: CommandReply): CommandReply {
-    const program = programOf(this.host.shell, this.platform.files)
+    const program = skediaCommandOf(this.host.shell, this.platform.files)
     for (const { command } of outcome.advice.flat()) {
       const printed = withProgram(command, program)
       if (/skedia (?!ls|doctor|join|.*--help)/.test(printed) && !/npx skedia .*--(dir|name) /.test(printed))

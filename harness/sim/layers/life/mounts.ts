@@ -4,7 +4,7 @@ import { mountInfoPath } from '../../../../lib/platform/host/mounts.ts'
 import type { EventOwner } from '../../../../lib/platform/sim/event-loop.ts'
 import type { SimMachine } from '../../../../lib/platform/sim/index.ts'
 
-export interface Mount {
+export interface SimMount {
   /** A tmpfs covers its mount point with a directory in memory. */
   readonly type: 'tmpfs' | 'overlay' | 'nsfs'
   /** Of an overlay: its directories, the top one first. */
@@ -14,7 +14,7 @@ export interface Mount {
 const memoryRoots = /^\/(proc|sys|run)(\/|$)/
 
 export class Mounts {
-  readonly table = new Map<string, Mount>()
+  readonly table = new Map<string, SimMount>()
   /** A directory whose own file system refuses changes until the next boot. */
   readOnly: string | undefined
   /** A second disk, which every boot wipes. */
@@ -30,7 +30,7 @@ export class Mounts {
     this.#memory.disk.wipe()
   }
 
-  add(path: string, mount: Mount, owner: EventOwner): void {
+  add(path: string, mount: SimMount, owner: EventOwner): void {
     this.table.set(path, mount)
     if (mount.type === 'tmpfs') this.#memory.files.view(owner).makeDirectory(path)
   }
@@ -94,7 +94,7 @@ export class Mounts {
   }
 
   #mountInfo(): string {
-    const lineOf = ([path, { type, layers = [] }]: readonly [string, Mount]) =>
+    const lineOf = ([path, { type, layers = [] }]: readonly [string, SimMount]) =>
       `1 1 0:1 / ${path} rw - ${type} ${type} lowerdir=${layers.join(':')}\n`
     return Array.from(this.table, lineOf).join('')
   }

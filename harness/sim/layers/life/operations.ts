@@ -3,13 +3,13 @@
  * operator, a simulated administrator, follows the printed advice for a while, during that fault.
  */
 import type { MachineRole } from '../../../../cluster/definition/cluster-file.ts'
-import { entriesOf } from '../../../../cluster/state/pki/rotation-file.ts'
+import { bundleEntriesOf } from '../../../../cluster/state/pki/rotation-file.ts'
 import { defined } from '../../../../lib/platform/assert.ts'
 import { pick, type Random, seededRandom } from '../../../../lib/platform/random.ts'
-import { follow, type CommandReply, tendOnce } from '../../../workloads/life/advice.ts'
+import { followAdvice, type CommandReply, tendOnce } from '../../../workloads/life/advice.ts'
 import type { FaultEffect, FaultKind } from '../../../../lib/faults/fault.ts'
-import type { Observer } from '../../../workloads/life/observer.ts'
-import type { Operator } from '../../../workloads/life/operator.ts'
+import type { LifeObserver } from '../../../workloads/life/observer.ts'
+import type { LifeOperator } from '../../../workloads/life/operator.ts'
 import type { SimLifeMachine } from './machine.ts'
 import type { SimSite } from './site.ts'
 import { StepFault } from './step-fault.ts'
@@ -42,8 +42,8 @@ const dayMs = 86_400_000
 
 export class Operations {
   readonly #site: SimSite
-  readonly #observer: Observer<SimLifeMachine>
-  readonly #operator: Operator
+  readonly #observer: LifeObserver<SimLifeMachine>
+  readonly #operator: LifeOperator
   #spansMachines = false
   #backups = 0
 
@@ -139,7 +139,7 @@ export class Operations {
   async #run(machine: SimLifeMachine, ...args: readonly string[]): Promise<CommandReply> {
     const outcome = await this.#operator.run(machine.address, args)
     if (!outcome.isOk && this.#site.fault?.isActive)
-      await follow(this.#operator, machine.address, outcome.advice[0] ?? [])
+      await followAdvice(this.#operator, machine.address, outcome.advice[0] ?? [])
     return outcome
   }
 
@@ -170,7 +170,7 @@ export class Operations {
       const replaced =
         { ca: /^ca\./, machines: /^(store-ca|machine)\./ }[key[0] ?? ''] ?? /^(.*ca|sa|machine)\./
       const names = files.list(`${one.dir}/pki`).filter((name) => replaced.test(name))
-      return names.flatMap((name) => entriesOf(files.readText(`${one.dir}/pki/${name}`)))
+      return names.flatMap((name) => bundleEntriesOf(files.readText(`${one.dir}/pki/${name}`)))
     }
     const present = () => this.#observer.enrolled.flatMap(keysOf)
     const old = new Set(present())

@@ -10,7 +10,7 @@ import { toHex } from '../../../../lib/platform/encoding/hex.ts'
 import type { Processes } from '../../../../lib/platform/processes.ts'
 import type { SimDisk } from '../../../../lib/platform/sim/disk.ts'
 import type { EventOwner } from '../../../../lib/platform/sim/event-loop.ts'
-import type { Containers } from './containers.ts'
+import type { SimContainers } from './containers.ts'
 import type { Mounts } from './mounts.ts'
 
 export interface System {
@@ -18,18 +18,18 @@ export interface System {
   readonly disk: SimDisk
   readonly crypto: Crypto
   readonly mounts: Mounts
-  readonly containers: Containers
+  readonly containers: SimContainers
   readonly owner: EventOwner
 }
 
-export type Call = Parameters<Processes['run']>[0]
-type Model = (system: System, call: Call) => string | void | Promise<void>
+export type ProgramCall = Parameters<Processes['run']>[0]
+type Model = (system: System, call: ProgramCall) => string | void | Promise<void>
 
-const operands = ({ args }: Call): readonly string[] => args.filter((word) => !word.startsWith('-'))
-const valueOf = ({ args }: Call, flag: string): string | undefined =>
+const operands = ({ args }: ProgramCall): readonly string[] => args.filter((word) => !word.startsWith('-'))
+const valueOf = ({ args }: ProgramCall, flag: string): string | undefined =>
   args.find((word) => word.startsWith(`${flag}=`))?.slice(flag.length + 1)
 
-export const models: Readonly<Record<string, Model>> = {
+export const programModels: Readonly<Record<string, Model>> = {
   perl: ({ containers, files }, { args }) => {
     const [, program, archive = '', directory = ''] = args
     if (program === unpackProgram) return untar(files, files.readBytes(archive), directory)
@@ -79,7 +79,7 @@ function mount({ files, mounts, owner }: System, path = '', what: Parameters<Mou
 }
 
 /** The CNI plugin `bridge` with `host-local`, which keeps a file for each address and syncs none. */
-function bridge({ files, mounts, containers }: System, { env = {}, input }: Call): string | void {
+function bridge({ files, mounts, containers }: System, { env = {}, input }: ProgramCall): string | void {
   const { CNI_COMMAND: command, CNI_CONTAINERID: id, CNI_NETNS: namespace = '' } = env
   const { ipam }: { ipam: { dataDir: string; ranges: { subnet: string }[][] } } = JSON.parse(String(input))
   const directory = `${ipam.dataDir}/skedia`

@@ -1,32 +1,32 @@
 /** The simulated machines of one run, and the life of their cluster. */
 import { withStoreMember } from '../../../../cluster/state/store/admin-clients.ts'
 import { openStoreOf } from '../../../../cluster/state/store/open-store.ts'
-import { membersOf } from '../../../../cluster/state/store/store-members.ts'
+import { memberAddressesOf } from '../../../../cluster/state/store/store-members.ts'
 import { clusterIdentity } from '../../../../cluster/state/pki/identities.ts'
 import { createStoreClient, type StoreClient } from '../../../../store/client/index.ts'
-import { Lan } from './host/lan.ts'
+import { SimLan } from './host/lan.ts'
 import type { Simulation } from '../../run/simulation.ts'
 import { Life } from '../../../workloads/life/life.ts'
-import type { Site } from '../../../workloads/life/machine.ts'
+import type { LifeSite } from '../../../workloads/life/machine.ts'
 import { differs, LifeViolation } from '../../../workloads/life/observer.ts'
 import { SimLifeMachine } from './machine.ts'
 import type { StepFault } from './step-fault.ts'
 
-export class SimSite implements Site<SimLifeMachine> {
+export class SimSite implements LifeSite<SimLifeMachine> {
   readonly isTimeVirtual = true
   readonly simulation: Simulation
   readonly life: Life<SimLifeMachine>
-  readonly withStore: Site['withStore']
+  readonly withStore: LifeSite['withStore']
   machines: readonly SimLifeMachine[] = []
   fault: StepFault | undefined
-  readonly #lan: Lan
+  readonly #lan: SimLan
   #addresses = 0
 
   /** Without `hasPods`, all components but the store are stand-ins. */
   constructor(simulation: Simulation, { hasPods }: { readonly hasPods: boolean }) {
     const { world } = simulation
     this.simulation = simulation
-    this.#lan = new Lan(world)
+    this.#lan = new SimLan(world)
     this.withStore = hasPods ? undefined : (use) => this.#withStore(use)
     this.life = new Life(this, world.random.fork('life'), (line) => world.log('world', 'life', line))
   }
@@ -61,7 +61,7 @@ export class SimSite implements Site<SimLifeMachine> {
     )
     const problem = differs(
       listed.map(({ name, isLearner }) => (isLearner ? `${name}?` : name)).toSorted(),
-      membersOf(cluster)
+      memberAddressesOf(cluster)
         .map(({ name }) => name)
         .toSorted(),
     )
@@ -73,7 +73,7 @@ export class SimSite implements Site<SimLifeMachine> {
       'the same keys from each member',
       async () => {
         const { revision } = await this.#withStore((store) => store.range({ key: all.key }))
-        const lists = membersOf(cluster).map(async ({ client }) => {
+        const lists = memberAddressesOf(cluster).map(async ({ client }) => {
           const store = createStoreClient(machine.platform, { endpoints: [client], tls })
           const { kvs } = await store.range({ ...all, revision }).finally(() => store.close())
           return kvs.map(({ key, modRevision }) => `${Buffer.from(key).toString()} ${modRevision}`).join()

@@ -6,7 +6,7 @@ import { isOfKind } from '../../../../lib/faults/active/fault-target.ts'
 import { describeUntimed, type FaultKind, type UntimedFault } from '../../../../lib/faults/fault.ts'
 import { sometimes } from '../../../../lib/platform/instrumentation/coverage.ts'
 import { pick, type Random } from '../../../../lib/platform/random.ts'
-import type { HostProcess } from './host/host.ts'
+import type { SimHostProcess } from './host/host.ts'
 import type { Life } from '../../../workloads/life/life.ts'
 import type { SimLifeMachine } from './machine.ts'
 
@@ -29,7 +29,7 @@ export class StepFault {
   #stepsLeft: number
   #changesLeft: number
   /** The process whose step has begun. */
-  #victim: HostProcess | undefined
+  #victim: SimHostProcess | undefined
   readonly #isArmed: boolean
 
   /** `steps` is about how many steps the operation has. Without a `kind`, a random one is chosen. */
@@ -41,19 +41,19 @@ export class StepFault {
     this.#isArmed = random.int(6) > 0
   }
 
-  onStep(process: HostProcess, machine: SimLifeMachine): void {
+  onStep(process: SimHostProcess, machine: SimLifeMachine): void {
     if (!this.isActive) this.steps.push(machine)
     if (this.#victim === process || (--this.#stepsLeft === 0 && this.#changesLeft === 0))
       this.#inject(process, machine)
     else if (this.#stepsLeft === 0) this.#victim = process
   }
 
-  onChange(process: HostProcess, machine: SimLifeMachine): void {
+  onChange(process: SimHostProcess, machine: SimLifeMachine): void {
     if (this.#victim === process && --this.#changesLeft === 0) this.#inject(process, machine)
   }
 
   /** Injects the fault at this instant: a simulated machine applies it before `suffer` first waits. */
-  #inject({ pid }: HostProcess, machine: SimLifeMachine): void {
+  #inject({ pid }: SimHostProcess, machine: SimLifeMachine): void {
     if (this.isActive || !this.#isArmed) return
     const fault = this.#fault
     const { observer, operator, log } = this.#life

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { clusterPaths } from '../../../../cluster/definition/cluster-file.ts'
 import { preloadSupervisor } from './host/preload.ts'
-import { AgeingCluster, dayMs, type Sample } from './ageing.fixture.ts'
+import { AgeingCluster, simulatedDayMs, type UsageSample } from './ageing.fixture.ts'
 
 const timeout = 7_000_000
 
@@ -19,10 +19,10 @@ const certificates = () => {
 void t.test('a cluster ages by 400 days', { timeout }, async (t) => {
   await cluster.start()
   const first = certificates()
-  const samples: Sample[] = []
+  const samples: UsageSample[] = []
   for (let day = 10; day <= 400; day += 10) {
     await cluster.churn()
-    await cluster.age(10 * dayMs)
+    await cluster.age(10 * simulatedDayMs)
     await cluster.check()
     samples.push(await cluster.sample())
     t.same(cluster.complaints.splice(0), [], `day ${day}: ${JSON.stringify(samples.at(-1))}`)
@@ -39,7 +39,7 @@ void t.test('a cluster ages by 400 days', { timeout }, async (t) => {
     'Events expire',
   )
   // The peak of a quarter, because logs and compaction make a sawtooth.
-  const peak = (quarter: number, measure: keyof Sample) =>
+  const peak = (quarter: number, measure: keyof UsageSample) =>
     Math.max(...samples.slice(10 * quarter, 10 * quarter + 10).map((sample) => sample[measure]))
   for (const measure of ['heapBytes', 'keys', 'files', 'diskBytes'] as const)
     t.ok(

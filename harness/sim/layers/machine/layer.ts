@@ -3,10 +3,10 @@
  * checkpoints, crashes, snapshots and compactions. Every response and watch event is compared with a model.
  */
 import { pick, type Random } from '../../../../lib/platform/random.ts'
-import { type PlayerScenario, playerLayer, type Player } from '../../scenarios/player-layer.ts'
+import { type PlayerScenario, playerLayer, type ActionPlayer } from '../../scenarios/player-layer.ts'
 import type { Layer } from '../layer.ts'
 import { CommandLog, commandKinds } from '../machine/log.ts'
-import { Replica } from '../machine/replica.ts'
+import { MachineReplica } from '../machine/replica.ts'
 import { showRequest } from '../../../../store/model/text.ts'
 import { SnapshotTransfer } from '../machine/transfer.ts'
 import type { Simulation } from '../../run/simulation.ts'
@@ -41,20 +41,20 @@ export const machineLayer: Layer<PlayerScenario> = playerLayer({
   playerOf: (simulation) => new MachinePlayer(simulation),
 })
 
-class MachinePlayer implements Player<ActionKind> {
+class MachinePlayer implements ActionPlayer<ActionKind> {
   readonly #simulation: Simulation
   readonly #log: CommandLog
-  readonly #replicas: readonly [Replica, Replica]
+  readonly #replicas: readonly [MachineReplica, MachineReplica]
   #transfer: SnapshotTransfer | undefined
   /** Until when each replica's disk is or was full. */
-  readonly #fullUntilMs = new Map<Replica, number>()
+  readonly #fullUntilMs = new Map<MachineReplica, number>()
 
   constructor(simulation: Simulation) {
     const log = new CommandLog(pick(simulation.world.random.fork('keys'), [2, 4, 10, 40]))
     const parts = { simulation, log, digests: new Map() }
     this.#simulation = simulation
     this.#log = log
-    this.#replicas = [new Replica('m1', parts), new Replica('m2', parts)]
+    this.#replicas = [new MachineReplica('m1', parts), new MachineReplica('m2', parts)]
   }
 
   async start(): Promise<void> {
@@ -72,7 +72,7 @@ class MachinePlayer implements Player<ActionKind> {
         this.#simulation.world.log('log', `entry ${index}`, showRequest({ ...command, caller }))
   }
 
-  async #settle(replica: Replica): Promise<void> {
+  async #settle(replica: MachineReplica): Promise<void> {
     const simulation = this.#simulation
     const random = simulation.world.random.fork('last reads')
     await simulation.eventually(`the install on ${replica.name}`, 1000, () =>
@@ -124,7 +124,7 @@ class MachinePlayer implements Player<ActionKind> {
     }
   }
 
-  #checkpoint({ name, machine }: Replica): void {
+  #checkpoint({ name, machine }: MachineReplica): void {
     const { index } = machine.state
     machine.checkpoint((error) => {
       if (!error && machine.durableIndex() < index)
@@ -135,7 +135,7 @@ class MachinePlayer implements Player<ActionKind> {
     })
   }
 
-  #fillDisk(replica: Replica): void {
+  #fillDisk(replica: MachineReplica): void {
     const { world, outside } = this.#simulation
     if (world.nowMs <= (this.#fullUntilMs.get(replica) ?? -1)) return
     this.#fullUntilMs.set(replica, world.nowMs + 10)

@@ -5,7 +5,7 @@ import { type AppliedEntry, toLogIndex, toMemberId, toTerm } from '../../../../r
 import type { AuthAction, Caller } from '../../../../store/auth/actions.ts'
 import { commandAs, encodeFrame } from '../../../../store/machine/command.ts'
 import { encodeTxn } from '../../../../store/txn/txn-codec.ts'
-import { textOf } from '../../../../store/model/key-space.ts'
+import { binaryTextOf } from '../../../../store/model/key-space.ts'
 import {
   type Expected,
   type ModelCommand,
@@ -28,7 +28,7 @@ export interface LoggedEntry {
   readonly state: ModelState
 }
 
-export const confState = initialConfState([toMemberId('00000000000000aa')])
+export const singleVoterConfState = initialConfState([toMemberId('00000000000000aa')])
 /** The last id is negative as a signed integer. */
 const leaseIds = ['0000000000000001', '00000000000000ab', '7f00000000000000', 'f000000000000002']
 
@@ -47,7 +47,11 @@ export class CommandLog {
         kind: 'empty' as const,
         data: new Uint8Array(0),
       }
-      this.entries.push({ applied: { entry, confState }, commands: [], state: this.model.state })
+      this.entries.push({
+        applied: { entry, confState: singleVoterConfState },
+        commands: [],
+        state: this.model.state,
+      })
     }
   }
 
@@ -137,8 +141,8 @@ export class CommandLog {
     const role = pick(random, ['root', 'staff', 'staff', 'guest', ''])
     const span = drawSpan(context)
     const range = {
-      key: textOf(span.key),
-      rangeEnd: random.int(10) === 0 ? 'a' : textOf(span.rangeEnd ?? new Uint8Array(0)),
+      key: binaryTextOf(span.key),
+      rangeEnd: random.int(10) === 0 ? 'a' : binaryTextOf(span.rangeEnd ?? new Uint8Array(0)),
     }
     const permission = { ...range, type: pick(random, ['read', 'write', 'readwrite', 'readwrite'] as const) }
     if (random.int(3) > 0)

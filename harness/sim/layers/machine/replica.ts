@@ -6,7 +6,7 @@ import { crc32c } from '../../../../lib/platform/encoding/crc32c.ts'
 import { pick, type Random } from '../../../../lib/platform/random.ts'
 import type { SimProcess } from '../../../../lib/platform/sim/index.ts'
 import { type CollectorState, GarbageCollector } from '../../../../store/compaction/collector.ts'
-import { BackendError, Refusal } from '../../../../store/errors.ts'
+import { BackendError, StoreRefusal } from '../../../../store/errors.ts'
 import { MemoryBackendHost } from '../../../../store/index.ts'
 import type { CommandOutcome, EntryOutcome } from '../../../../store/machine/apply.ts'
 import { openStoreMachine } from '../../../../store/machine/boot.ts'
@@ -16,7 +16,7 @@ import { readTxn } from '../../../../store/txn/txn.ts'
 import { checkTxn } from '../../../../store/txn/validate.ts'
 import { WatchHub } from '../../../../store/watch/watch-hub.ts'
 import type { Simulation } from '../../run/simulation.ts'
-import { execute, refusalsOf } from '../../../../store/model/key-space.ts'
+import { executeModelTxn, refusalsOf } from '../../../../store/model/key-space.ts'
 import type { CommandLog } from './log.ts'
 import type { ModelState } from '../../../../store/model/model.ts'
 import { findMismatch, summarizeModel, summarizeStore } from '../../../../store/model/outcomes.ts'
@@ -43,7 +43,7 @@ const directory = '/data'
 /** A read above this budget may be refused, but never truncated. */
 const smallReadBytes = 150
 
-export class Replica {
+export class MachineReplica {
   readonly name: string
   readonly host: MemoryBackendHost
   /** Set while a snapshot is being installed, during which Raft applies nothing. */
@@ -188,13 +188,13 @@ export class Replica {
       const txn = readTxn(this.machine.state.mvcc, request, bytesMax)
       outcome = { ok: true, revision: txn.revision, txn }
     } catch (error) {
-      if (!(error instanceof Refusal)) throw error
+      if (!(error instanceof StoreRefusal)) throw error
       if (bytesMax === smallReadBytes && error.message.includes('reads more than')) return
       outcome = { ok: false, refusal: error }
     }
     const mismatch = findMismatch(
       outcome,
-      refusals.length > 0 ? refusals : showResponse(execute(space, request).response),
+      refusals.length > 0 ? refusals : showResponse(executeModelTxn(space, request).response),
     )
     if (mismatch) this.#violate('model', `for the read ${showRequest(request)} ${mismatch}`)
   }

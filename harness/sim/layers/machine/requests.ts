@@ -5,18 +5,18 @@ import { pick, type Random } from '../../../../lib/platform/random.ts'
 import type {
   Compare,
   KeyValue,
-  Operation,
+  TxnOperation,
   RangeRequest,
   TxnRequest,
 } from '../../../../store/client/index.ts'
-import { bytesOf, type Keys, type Span, textOf } from '../../../../store/model/key-space.ts'
+import { bytesOf, type LiveKeys, type KeySpan, binaryTextOf } from '../../../../store/model/key-space.ts'
 
 export interface RequestContext {
   readonly random: Random
   /** All keys start with this prefix. With an empty prefix, ranges may be open-ended. */
   readonly prefix: string
   readonly keyCount: number
-  readonly keys: Keys
+  readonly keys: LiveKeys
   readonly leases: readonly string[]
   /** Revisions to read at. */
   readonly drawRevision: () => number
@@ -30,16 +30,16 @@ export function drawKey({ random, prefix, keyCount }: RequestContext): Uint8Arra
   return bytesOf(`${prefix}k${random.int(keyCount)}${suffix}`)
 }
 
-export function drawSpan(context: RequestContext): Span & { readonly rangeEnd?: Uint8Array } {
+export function drawSpan(context: RequestContext): KeySpan & { readonly rangeEnd?: Uint8Array } {
   const { random, prefix } = context
   const key = drawKey(context)
   const other = drawKey(context)
   const draw = random.int(8)
   if (draw < 3) return { key }
   if (draw < 5) return { key: bytesOf(`${prefix}k`), rangeEnd: bytesOf(`${prefix}l`) }
-  if (draw < 6 || textOf(key) === textOf(other))
+  if (draw < 6 || binaryTextOf(key) === binaryTextOf(other))
     return { key, rangeEnd: bytesOf(prefix === '' ? '\0' : `${prefix}l`) }
-  return textOf(key) < textOf(other) ? { key, rangeEnd: other } : { key: other, rangeEnd: key }
+  return binaryTextOf(key) < binaryTextOf(other) ? { key, rangeEnd: other } : { key: other, rangeEnd: key }
 }
 
 export function drawRange(context: RequestContext): RangeRequest {
@@ -69,7 +69,7 @@ export function drawTxn(context: RequestContext, isReadOnly: boolean, depth: num
   const { random } = context
   const several = <T>(counts: readonly number[], draw: () => T): T[] =>
     Array.from({ length: pick(random, counts) }, draw)
-  const operation = (): Operation => drawOperation(context, isReadOnly, depth)
+  const operation = (): TxnOperation => drawOperation(context, isReadOnly, depth)
   const compare = several([0, 0, 1, 1, 2], () => drawCompare(context))
   return {
     compare,
@@ -78,7 +78,7 @@ export function drawTxn(context: RequestContext, isReadOnly: boolean, depth: num
   }
 }
 
-function drawOperation(context: RequestContext, isReadOnly: boolean, depth: number): Operation {
+function drawOperation(context: RequestContext, isReadOnly: boolean, depth: number): TxnOperation {
   const { random, leases } = context
   const draw = random.int(12)
   if (draw < 2 && depth < 2) return { type: 'txn', request: drawTxn(context, isReadOnly, depth + 1) }

@@ -3,14 +3,14 @@ import { pick, type Random } from '../../../../lib/platform/random.ts'
 import { type SnapshotReader, type SnapshotWriter, toTerm } from '../../../../raft/index.ts'
 import type { StoreMachine } from '../../../../store/machine/state-machine.ts'
 import type { Simulation } from '../../run/simulation.ts'
-import type { Replica } from './replica.ts'
+import type { MachineReplica } from './replica.ts'
 
 const damages = ['flipped bit', 'missing chunk', 'truncation', 'wrong term', 'abort'] as const
 
 export class SnapshotTransfer {
   readonly #simulation: Simulation
-  readonly #from: Replica
-  readonly #to: Replica
+  readonly #from: MachineReplica
+  readonly #to: MachineReplica
   /** The state machines of both replicas when the transfer began. A restart of either ends the transfer. */
   readonly #machines: readonly StoreMachine[]
   readonly #reader: SnapshotReader
@@ -18,7 +18,11 @@ export class SnapshotTransfer {
   readonly #damage: (typeof damages)[number] | undefined
   #isDamaged: boolean
 
-  constructor(simulation: Simulation, { from, to }: { from: Replica; to: Replica }, random: Random) {
+  constructor(
+    simulation: Simulation,
+    { from, to }: { from: MachineReplica; to: MachineReplica },
+    random: Random,
+  ) {
     this.#simulation = simulation
     this.#from = from
     this.#to = to

@@ -1,10 +1,10 @@
 /** A watcher of one replica that compares every batch with the model, and whose connection can be full. */
 import { pick } from '../../../../lib/platform/random.ts'
-import type { WatchEvent } from '../../../../store/client/index.ts'
+import type { KeyEvent } from '../../../../store/client/index.ts'
 import { toKeyRange } from '../../../../store/mvcc/key.ts'
-import { isTombstone, toKeyValue } from '../../../../store/mvcc/record.ts'
-import type { OutgoingBatch, Watcher, WatchHub } from '../../../../store/watch/watch-hub.ts'
-import { containsOf, textOf } from '../../../../store/model/key-space.ts'
+import { isTombstone, decodeKeyValue } from '../../../../store/mvcc/record.ts'
+import type { OutgoingBatch, StoreWatcher, WatchHub } from '../../../../store/watch/watch-hub.ts'
+import { containsOf, binaryTextOf } from '../../../../store/model/key-space.ts'
 import type { ModelState, StoreModel } from '../../../../store/model/model.ts'
 import { drawSpan, type RequestContext } from './requests.ts'
 import { showEvent, showRequest } from '../../../../store/model/text.ts'
@@ -23,7 +23,7 @@ export class CheckedWatcher {
   isReady = true
   isEnded = false
   readonly #surroundings: Surroundings
-  readonly #watcher: Watcher
+  readonly #watcher: StoreWatcher
   readonly #contains: (key: string) => boolean
   /** Everything up to this revision has been delivered. */
   #reached: number
@@ -100,12 +100,12 @@ export class CheckedWatcher {
     const found = events.map(({ record, previous }) =>
       showEvent({
         type: isTombstone(record) ? 'delete' : 'put',
-        kv: toKeyValue(record),
-        prevKv: previous && toKeyValue(previous),
+        kv: decodeKeyValue(record),
+        prevKv: previous && decodeKeyValue(previous),
       }),
     )
     const expected = this.#expectedUpTo(revision)
-    const isLike = (list: readonly WatchEvent[]): boolean => found.join() === list.map(showEvent).join()
+    const isLike = (list: readonly KeyEvent[]): boolean => found.join() === list.map(showEvent).join()
     const compacted = (source: Source) => this.#expectedUpTo(revision, state.compactRevision, source)
     if (![expected, compacted('memory'), compacted('backend')].some(isLike))
       this.#violate(
@@ -118,18 +118,18 @@ export class CheckedWatcher {
    * The events that the watcher must get next. When they are read from history, those of the compact revision
    * lack their previous values, and the backend has only the last change of each key at that revision.
    */
-  #expectedUpTo(last: number, compactRevision: number = 0, source: Source = 'memory'): readonly WatchEvent[] {
+  #expectedUpTo(last: number, compactRevision: number = 0, source: Source = 'memory'): readonly KeyEvent[] {
     const { wantsPrevious, noPut, noDelete } = this.#watcher.options
-    const expected: WatchEvent[] = []
+    const expected: KeyEvent[] = []
     for (let revision = this.#reached + 1; revision <= last; revision += 1) {
       const events = this.#surroundings.model.eventsAt(revision)
       for (const [at, event] of events.entries()) {
-        const key = textOf(event.kv.key)
+        const key = binaryTextOf(event.kv.key)
         const isCompacted = revision === compactRevision
         if (
           isCompacted &&
           source === 'backend' &&
-          events.slice(at + 1).some(({ kv }) => textOf(kv.key) === key)
+          events.slice(at + 1).some(({ kv }) => binaryTextOf(kv.key) === key)
         )
           continue
         if (!this.#contains(key) || (event.type === 'put' ? noPut : noDelete)) continue

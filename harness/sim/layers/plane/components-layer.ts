@@ -15,7 +15,7 @@ import { noRequestFaults, RequestFaults } from '../../faults/request-faults.ts'
 import { createNemesis } from '../../faults/sim-target.ts'
 import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { ModelLink } from '../../run/model-link.ts'
-import { nextAim } from '../../faults/races/aim.ts'
+import { nextTargetState } from '../../faults/races/target-state.ts'
 import { Simulation } from '../../run/simulation.ts'
 import { Plane, type PlaneStore } from './plane.ts'
 
@@ -32,7 +32,7 @@ export const componentsLayer: Layer<ComponentsScenario> = {
   shrinkRunsMax: 80,
   // This layer aims only at one request of a run. Other random races are cheaper in the `controllers` layer.
   aimAt: (scenario, counter, runs) => {
-    const aim = nextAim(scenario.aim, counter, runs)
+    const aim = nextTargetState(scenario.aim, counter, runs)
     return aim?.attempt === 0 ? { ...scenario, aim } : undefined
   },
 }

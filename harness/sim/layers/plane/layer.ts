@@ -3,13 +3,13 @@ import { actionsRule, describeAction, simplerActions } from '../../../workloads/
 import type { Layer } from '../layer.ts'
 import { stackLayer } from '../store/layer.ts'
 import { parseScenario } from '../../scenarios/parse-scenario.ts'
-import type { Scenario } from '../../scenarios/scenario.ts'
+import type { SimScenario } from '../../scenarios/scenario.ts'
 import { optional } from '../../../workloads/scenario-rules.ts'
 import { actionsOf } from './plane.ts'
 
 const stack = stackLayer('plane', 16)
 
-export const planeLayer: Layer<Scenario> = {
+export const planeLayer: Layer<SimScenario> = {
   ...stack,
   scenarioOf: (seed) => {
     const scenario = stack.scenarioOf(seed)

@@ -8,18 +8,18 @@ import { pick, seededRandom } from '../../../../lib/platform/random.ts'
 import type { SimProcess } from '../../../../lib/platform/sim/index.ts'
 import type { KeyValue, StoreClient } from '../../../../store/client/index.ts'
 import type { Injection } from '../../../../lib/faults/fault.ts'
-import { type Action, sampleActions } from '../../../workloads/actions.ts'
+import { type UserAction, sampleActions } from '../../../workloads/actions.ts'
 import { clusterWorkloads } from '../../../workloads/catalog.ts'
 import { objectsWorkload } from '../../../workloads/requests.ts'
 import { drawSettings } from '../../scenarios/action-scenario.ts'
-import { addApiservers, auditOf, type Gate, userClients } from '../api/apiservers.ts'
+import { addApiservers, auditOf, type ApiserverGate, userClients } from '../api/apiservers.ts'
 import { apiserverLimits, limitChoices, withClientLimits } from '../api/limits.ts'
-import { Cluster } from '../controllers/cluster.ts'
+import { ControllersCluster } from '../controllers/cluster.ts'
 import { noRequestFaults, RequestFaults } from '../../faults/request-faults.ts'
-import { planeNames, type Scenario } from '../../scenarios/scenario.ts'
-import type { Aim } from '../../faults/races/aim.ts'
+import { planeNames, type SimScenario } from '../../scenarios/scenario.ts'
+import type { TargetState } from '../../faults/races/target-state.ts'
 import type { Simulation } from '../../run/simulation.ts'
-import type { StoreCluster } from '../store/cluster.ts'
+import type { SimStoreCluster } from '../store/cluster.ts'
 import { gateWatches } from './watch-gate.ts'
 
 const startMs = 1500
@@ -36,7 +36,7 @@ const choices = {
 } as const
 
 /** A scenario that lists no actions, such as one that an earlier release saved, gets those of its seed. */
-export function actionsOf(scenario: Scenario): readonly Action[] {
+export function actionsOf(scenario: SimScenario): readonly UserAction[] {
   const { seed, settings } = scenario
   if (scenario.scope === 'plane' && scenario.actions) return scenario.actions
   const random = seededRandom(BigInt(seed)).fork('actions')
@@ -73,18 +73,18 @@ function notingBrokenWatches(backend: ApiBackend, faults: RequestFaults): ApiBac
 export interface PlaneStore {
   onChange(listener: (kv: KeyValue, isDeleted: boolean) => void): void
   /** A client whose watches deliver nothing while `gate` is closed. */
-  connect(process: SimProcess, gate: Gate): StoreClient
+  connect(process: SimProcess, gate: ApiserverGate): StoreClient
 }
 
 export class Plane {
-  readonly watchGates: ReadonlyMap<string, Gate>
+  readonly watchGates: ReadonlyMap<string, ApiserverGate>
   readonly #simulation: Simulation
-  readonly #cluster: Cluster
+  readonly #cluster: ControllersCluster
 
   constructor(
     simulation: Simulation,
     store: PlaneStore,
-    { actions, aim }: { readonly actions: readonly Action[]; readonly aim?: Aim },
+    { actions, aim }: { readonly actions: readonly UserAction[]; readonly aim?: TargetState },
     faults: RequestFaults,
   ) {
     const { world } = simulation
@@ -99,7 +99,7 @@ export class Plane {
       this.#cluster.races.holdCommits(client, process)
       return { ...apiserverLimits(limits), store: client }
     })
-    this.#cluster = new Cluster(simulation, {
+    this.#cluster = new ControllersCluster(simulation, {
       objects,
       actions,
       userClients: userClients(simulation, audit, (backend) => withClientLimits(backend, limits)),
@@ -129,8 +129,8 @@ export class Plane {
 
 export function planeOnMembers(
   simulation: Simulation,
-  members: StoreCluster,
-  scenario: Scenario,
+  members: SimStoreCluster,
+  scenario: SimScenario,
   strikes: () => readonly Injection[],
 ): Plane {
   const store: PlaneStore = {

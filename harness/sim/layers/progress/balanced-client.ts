@@ -5,7 +5,7 @@
  */
 import { adminIdentity, apiserverUrl } from '../../../../cluster/library/simulated/components.ts'
 import { AdaptiveTimeout } from '../../../../cluster/network/load-balancer/adaptive-timeout.ts'
-import { Backend, BackendPool } from '../../../../cluster/network/load-balancer/backend-pool.ts'
+import { BalancedServer, BackendPool } from '../../../../cluster/network/load-balancer/backend-pool.ts'
 import { watchBackend } from '../../../../cluster/network/load-balancer/backend-watch.ts'
 import { httpProbeClient, type ProbeClient } from '../../../../lib/faults/progress/probe-client.ts'
 import { defined } from '../../../../lib/platform/assert.ts'
@@ -19,7 +19,7 @@ import { Slot } from '../../run/slot.ts'
 import { planeNames } from '../../scenarios/scenario.ts'
 
 interface Connection {
-  readonly backend: Backend
+  readonly backend: BalancedServer
   readonly client: ProbeClient
   readonly closed: AbortController
 }
@@ -29,7 +29,7 @@ export function startSimBalancer(simulation: Simulation): () => ProbeClient {
   const { world, slots } = simulation
   const pool = new BackendPool()
   pool.backends = planeNames.apiservers.map(
-    (host) => new Backend({ host, port: Number(new URL(apiserverUrl(host)).port) }),
+    (host) => new BalancedServer({ host, port: Number(new URL(apiserverUrl(host)).port) }),
   )
   let host: Platform | undefined
   const start = async ({ platform }: SimProcess): Promise<Component> => {

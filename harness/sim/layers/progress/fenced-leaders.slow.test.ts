@@ -5,7 +5,7 @@ import { leases } from '../../../../lib/api/coordination/lease.ts'
 import { configMaps } from '../../../../lib/api/core/config-map.ts'
 import { ServerWorld } from '../../../../apiserver/server.fixture.ts'
 import {
-  type ApiClient,
+  type ComponentClient,
   createApiClient,
   fencedClient,
   type LeaderElectionOptions,
@@ -23,7 +23,7 @@ import { deferred } from '../../../../lib/platform/async/deferred.ts'
 import { type HttpClient, NetworkError } from '../../../../lib/platform/network.ts'
 import { SimWorld } from '../../../../lib/platform/sim/index.ts'
 import type { TraceEvent } from '../../../../lib/trace/events.ts'
-import { stepsOf } from '../../../../lib/trace/steps.ts'
+import { traceStepsOf } from '../../../../lib/trace/steps.ts'
 import { emptyTrace } from '../../../../lib/trace/trace.ts'
 
 t.setTimeout(600_000)
@@ -157,7 +157,7 @@ t.test('a frozen leader is replaced within 3 s, and none of its writes applies a
     await t.rejects(servers.settle<unknown>(write()), { code: 409, message: /has ended/ }, name)
   t.same((await servers.settle(c2.maps().list())).items, [kept])
   t.match(
-    stepsOf({ ...emptyTrace, events })
+    traceStepsOf({ ...emptyTrace, events })
       .map(({ text }) => text)
       .join('\n'),
     /c1 renews .* last time.*c2 suspects c1.*c2 claims.*c2 holds .* term 2.*c1's fenced write is refused/s,
@@ -420,7 +420,7 @@ for (const [name, delayMs, isLost] of [
     world.kill(c1.process)
     world.kill(c2.process)
     await world.run(1000)
-    const leasesOf: ApiClient['resource'] = (resource, namespace) => {
+    const leasesOf: ComponentClient['resource'] = (resource, namespace) => {
       const inner = user.client.resource(resource, namespace)
       let reads = 0
       let writes = 0

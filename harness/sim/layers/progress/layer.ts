@@ -6,7 +6,7 @@
  */
 import { isGone } from '../../../../lib/api/meta/status.ts'
 import { defaultRingLimits } from '../../../../apiserver/cacher/event-ring.ts'
-import type { ApiClient } from '../../../../lib/client/index.ts'
+import type { ComponentClient } from '../../../../lib/client/index.ts'
 import {
   createSimNodeHost,
   type Placement,
@@ -23,13 +23,13 @@ import { addApiservers } from '../api/apiservers.ts'
 import { createNemesis } from '../../faults/sim-target.ts'
 import type { BaseScenario, Layer, LayerRunOptions, SimResult } from '../layer.ts'
 import { memberNames, planeNames } from '../../scenarios/scenario.ts'
-import { checkScenario, oneOf, optional, record, time } from '../../../workloads/scenario-rules.ts'
+import { checkScenario, oneOf, optional, recordRule, time } from '../../../workloads/scenario-rules.ts'
 import { Simulation } from '../../run/simulation.ts'
 import { Slot } from '../../run/slot.ts'
-import { StoreCluster } from '../store/cluster.ts'
+import { SimStoreCluster } from '../store/cluster.ts'
 import { slowMsPerSecond } from '../store/slow-readers.ts'
 import { startSimBalancer } from './balanced-client.ts'
-import { firstLeaders, rowOf, type Traffic } from './matrix.ts'
+import { firstLeaders, matrixRowOf, type Traffic } from './matrix.ts'
 import { simProbeClient } from './probe-client.ts'
 
 interface ProgressScenario extends BaseScenario {
@@ -65,7 +65,7 @@ const controllers = [
 
 export const progressLayer: Layer<ProgressScenario> = {
   scenarioOf: (seed) => {
-    const { family, traffic, scheduleOf } = rowOf(seed)
+    const { family, traffic, scheduleOf } = matrixRowOf(seed)
     const random = seededRandom(seed)
     const schedule = scheduleOf(probesStartMs + 1000 + random.int(2000), random)
     const expected = { ...(family === 'outage' && { isOutage: true as const }), ...(traffic && { traffic }) }
@@ -74,7 +74,7 @@ export const progressLayer: Layer<ProgressScenario> = {
   parse: (value) => {
     checkScenario(value, ['progress'], {
       isOutage: optional(oneOf([true])),
-      traffic: optional(record({ storeLeader: oneOf(memberNames(3)), gapMsMax: time })),
+      traffic: optional(recordRule({ storeLeader: oneOf(memberNames(3)), gapMsMax: time })),
     })
     return value as ProgressScenario // unsafe: every field was checked above
   },
@@ -151,7 +151,7 @@ async function requireProgress(
  */
 async function requireShortGaps(
   simulation: Simulation,
-  store: StoreCluster,
+  store: SimStoreCluster,
   schedule: Schedule,
   { storeLeader, gapMsMax }: Traffic,
 ): Promise<void> {
@@ -177,10 +177,10 @@ async function requireShortGaps(
   if (probe.lostWrites > 0) simulation.violate('progress', 'an acknowledged write was lost')
 }
 
-function startCluster(simulation: Simulation, { schedule, traffic }: ProgressScenario): StoreCluster {
+function startCluster(simulation: Simulation, { schedule, traffic }: ProgressScenario): SimStoreCluster {
   const { world, slots, outside } = simulation
   const { apiservers, controllerManagers, schedulers } = planeNames
-  const store = new StoreCluster(simulation, {
+  const store = new SimStoreCluster(simulation, {
     members: 3,
     tuning: {},
     syncUs: 2000,
@@ -202,7 +202,7 @@ function startCluster(simulation: Simulation, { schedule, traffic }: ProgressSce
   for (const name of apiservers) slots.get(name)?.start()
   const mayRelist = schedule.some(({ durationMs }) => durationMs > defaultRingLimits.freshMs)
   const add = (name: string, begin: (placement: Placement) => Promise<Component>): void => {
-    const wrap = (client: ApiClient): ApiClient =>
+    const wrap = (client: ComponentClient): ComponentClient =>
       mayRelist
         ? client
         : onExpiredWatch(client, (what) => simulation.violate('progress', `${name} must list ${what} again`))
@@ -221,7 +221,7 @@ function startCluster(simulation: Simulation, { schedule, traffic }: ProgressSce
   return store
 }
 
-function onExpiredWatch(client: ApiClient, report: (resource: string) => void): ApiClient {
+function onExpiredWatch(client: ComponentClient, report: (resource: string) => void): ComponentClient {
   return {
     ...client,
     resource: (resource, namespace) => {

@@ -3,7 +3,7 @@ import { describeFault } from '../../../../lib/faults/fault.ts'
 import { isDefined } from '../../../../lib/platform/narrowing.ts'
 import { median } from '../../../../test/bench/statistics.ts'
 import { progressLayer } from './layer.ts'
-import { rowOf, rows } from './matrix.ts'
+import { matrixRowOf, matrixRows } from './matrix.ts'
 
 t.setTimeout(3_600_000)
 
@@ -21,8 +21,8 @@ const claims = [
 for (const [family, rounds, claim] of claims)
   t.test(claim, { timeout: 3_600_000 }, async (t) => {
     const gapsMs: number[] = []
-    for (let seed = 0n; seed < rounds * rows.length; seed += 1n) {
-      if (rowOf(seed).family !== family) continue
+    for (let seed = 0n; seed < rounds * matrixRows.length; seed += 1n) {
+      if (matrixRowOf(seed).family !== family) continue
       const scenario = progressLayer.scenarioOf(seed)
       const { run } = await progressLayer.run(scenario, {})
       t.same(run.verdict.violations, [], `seed ${seed}: ${scenario.schedule.map(describeFault).join('; ')}`)

@@ -9,7 +9,7 @@ import { defined } from '../../../../lib/platform/assert.ts'
 import { pick, type Random } from '../../../../lib/platform/random.ts'
 import { isSimulated } from '../../faults/sim-target.ts'
 
-export interface Row {
+export interface MatrixRow {
   readonly family: 'single' | 'overlapping' | 'rolling' | 'outage' | 'traffic'
   readonly traffic?: Traffic
   readonly scheduleOf: (atMs: number, random: Random) => Schedule
@@ -45,7 +45,7 @@ const single = singleFailures
   .map((failure) => failure.map(withReplicas))
   .filter((failure) => failure.every(canSuffer))
   .map(
-    (failure): Row => ({
+    (failure): MatrixRow => ({
       family: 'single',
       scheduleOf: (atMs) => failure.map((fault) => ({ ...fault, atMs, durationMs: singleMs })),
     }),
@@ -72,7 +72,7 @@ const rolling = [
  */
 const outages = [['m1', 'm2'], ['members'], ['a1', 'a2'], ['c1', 'c2', 's1', 's2']].flatMap((targets) =>
   stops.map(
-    (kind): Row => ({
+    (kind): MatrixRow => ({
       family: 'outage',
       scheduleOf: (atMs, random) => {
         const durationMs = briefMs + random.int(20_000)
@@ -99,7 +99,7 @@ const underTraffic = [
   { targets: ['a1'], storeLeader: 'm1', gapMsMax: 1500 },
 ].flatMap(({ targets, ...traffic }) =>
   silences.map(
-    (effect): Row => ({
+    (effect): MatrixRow => ({
       family: 'traffic',
       traffic,
       scheduleOf: (atMs) =>
@@ -108,17 +108,27 @@ const underTraffic = [
   ),
 )
 
-export const rows: readonly Row[] = [...single, ...overlapping, ...rolling, ...outages, ...underTraffic]
+export const matrixRows: readonly MatrixRow[] = [
+  ...single,
+  ...overlapping,
+  ...rolling,
+  ...outages,
+  ...underTraffic,
+]
 
 /**
- * Multiplying by a prime makes consecutive seeds choose unrelated rows. Any `rows.length` consecutive seeds
- * still choose each row once.
+ * Multiplying by a prime makes consecutive seeds choose unrelated rows. Any `matrixRows.length` consecutive
+ * seeds still choose each row once.
  */
-export function rowOf(seed: bigint): Row {
-  return defined(rows.at(Number((seed * 1009n) % BigInt(rows.length))), 'a row')
+export function matrixRowOf(seed: bigint): MatrixRow {
+  return defined(matrixRows.at(Number((seed * 1009n) % BigInt(matrixRows.length))), 'a row')
 }
 
-function inARow(family: Row['family'], first: ProcessOrRole, second: ProcessOrRole): readonly Row[] {
+function inARow(
+  family: MatrixRow['family'],
+  first: ProcessOrRole,
+  second: ProcessOrRole,
+): readonly MatrixRow[] {
   return stops.map((kind) => ({
     family,
     scheduleOf: (atMs, random) => [

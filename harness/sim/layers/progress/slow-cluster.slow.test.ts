@@ -4,7 +4,7 @@ import { leases } from '../../../../lib/api/coordination/lease.ts'
 import { configMaps } from '../../../../lib/api/core/config-map.ts'
 import { findCondition } from '../../../../lib/api/meta/conditions.ts'
 import { nodes } from '../../../../lib/api/core/node.ts'
-import { type ApiClient, leaderElectionTimings } from '../../../../lib/client/index.ts'
+import { type ComponentClient, leaderElectionTimings } from '../../../../lib/client/index.ts'
 import { controllerManagerLeaseName } from '../../../../controllers/index.ts'
 import { defined, messageOf } from '../../../../lib/platform/assert.ts'
 import type { Component } from '../../../../lib/platform/platform.ts'
@@ -22,7 +22,7 @@ import {
 import { planeNames } from '../../scenarios/scenario.ts'
 import { Simulation } from '../../run/simulation.ts'
 import { Slot } from '../../run/slot.ts'
-import { StoreCluster } from '../store/cluster.ts'
+import { SimStoreCluster } from '../store/cluster.ts'
 
 t.setTimeout(600_000)
 
@@ -32,8 +32,8 @@ const seeds = Array.from({ length: runs(1) }, (_, index) => BigInt(index + 1))
 
 class ControlPlane {
   readonly simulation: Simulation
-  readonly store: StoreCluster
-  readonly #client: ApiClient
+  readonly store: SimStoreCluster
+  readonly #client: ComponentClient
   #writes = 0
   /** How often a controller-manager has begun to lead. */
   leaderships = 0
@@ -41,7 +41,7 @@ class ControlPlane {
   constructor(seed: bigint, leaderElection = {}) {
     const simulation = new Simulation(seed, 11 * minuteMs)
     this.simulation = simulation
-    this.store = new StoreCluster(simulation, {
+    this.store = new SimStoreCluster(simulation, {
       members: 3,
       tuning: {},
       syncUs: 2000,

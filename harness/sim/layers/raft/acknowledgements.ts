@@ -5,7 +5,7 @@
  */
 import type { Message } from '../../../../raft/message.ts'
 import type { RawNode } from '../../../../raft/raw-node.ts'
-import { termOf } from '../../../../raft/state.ts'
+import { entryTermAt } from '../../../../raft/state.ts'
 import type { MemberId } from '../../../../raft/types.ts'
 import type { ViolationDetails } from '../../../checkers/verdict.ts'
 
@@ -30,7 +30,7 @@ export class Acknowledgements {
     if (message.type === 'append' && message.term >= term) {
       const { prevIndex, prevTerm, entries } = message
       const isMatch =
-        prevIndex < commitIndex || (prevIndex <= log.lastIndex && termOf(log, prevIndex) === prevTerm)
+        prevIndex < commitIndex || (prevIndex <= log.lastIndex && entryTermAt(log, prevIndex) === prevTerm)
       const index = Math.max(this.#matchedIn(core, message.term), isMatch ? prevIndex + entries.length : 0)
       this.#matched.set(core.id, { term: message.term, index })
     }

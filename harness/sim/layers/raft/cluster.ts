@@ -6,7 +6,7 @@ import { type ConfState, type MemberId, toMemberId } from '../../../../raft/type
 import type { Administration } from '../../faults/sim-target.ts'
 import { RaftObserver, rankMembers } from '../../oracles/raft-observer.ts'
 import { memberNames } from '../../scenarios/scenario.ts'
-import type { Problem, Simulation } from '../../run/simulation.ts'
+import type { UnmetCondition, Simulation } from '../../run/simulation.ts'
 import { CoreContract } from './contract.ts'
 import { CoreMember, type MemberParts } from './member.ts'
 import { CoreNetwork, noNoise } from './network.ts'
@@ -15,7 +15,7 @@ import type { RaftSettings } from './scenario.ts'
 /** The limit counts removed members, which keep running so that they can disturb the others. */
 const membersMax = 8
 
-export class CoreCluster implements Administration {
+export class RaftCoreCluster implements Administration {
   readonly members = new Map<string, CoreMember>()
   readonly observer: RaftObserver
   /** The number of messages sent so far, other than heartbeats and their responses. */
@@ -108,7 +108,7 @@ export class CoreCluster implements Administration {
   }
 
   /** Reports a problem unless all members follow a leader, have applied its log and have served all reads. */
-  findLag(): Problem {
+  findLag(): UnmetCondition {
     // Rank only the current members, because a removed one can be left in a higher term than the leader's.
     const leader = this.members.get(rankMembers(this.names, this.members)[0] ?? '')?.status
     if (leader?.role !== 'leader') return 'there is no leader'

@@ -9,9 +9,9 @@ import type { RaftLog } from '../../../../raft/log.ts'
 import type { Message } from '../../../../raft/message.ts'
 import type { RawNode, Ready } from '../../../../raft/raw-node.ts'
 import type { AppliedEntry } from '../../../../raft/state-machine.ts'
-import type { CoreOptions } from '../../../../raft/state.ts'
+import type { RaftCoreOptions } from '../../../../raft/state.ts'
 import { type ConfState, type Entry, type MemberId, toLogIndex } from '../../../../raft/types.ts'
-import type { MemberState, RaftSafety } from '../../../../raft/model/safety.ts'
+import type { ObservedMemberState, RaftSafety } from '../../../../raft/model/safety.ts'
 import type { Simulation } from '../../run/simulation.ts'
 import { Acknowledgements } from './acknowledgements.ts'
 
@@ -25,7 +25,7 @@ interface Read {
 export class CoreContract {
   readonly #simulation: Simulation
   readonly #safety: RaftSafety
-  readonly #options: CoreOptions
+  readonly #options: RaftCoreOptions
   /** The reads that have no response yet, by context. */
   readonly #reads = new Map<number, Read>()
   /** By index: a digest of the entry and of the resulting configuration. */
@@ -45,7 +45,7 @@ export class CoreContract {
   readonly #acknowledgements: Acknowledgements
   #lastContext = 0
 
-  constructor(simulation: Simulation, safety: RaftSafety, options: CoreOptions, initial: ConfState) {
+  constructor(simulation: Simulation, safety: RaftSafety, options: RaftCoreOptions, initial: ConfState) {
     this.#simulation = simulation
     this.#safety = safety
     this.#options = options
@@ -180,7 +180,7 @@ export class CoreContract {
   }
 
   /** Call after an input and before `ready`, which applies membership changes. */
-  beforeTurn(core: RawNode, before: MemberState | undefined): void {
+  beforeTurn(core: RawNode, before: ObservedMemberState | undefined): void {
     const { role, confState, log } = core.status()
     if (before?.role !== 'follower' || role.kind === 'follower') return
     if (!isVoter(confState, core.id))

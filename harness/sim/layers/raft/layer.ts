@@ -6,7 +6,7 @@
 import type { Nemesis } from '../../../../lib/faults/nemesis.ts'
 import { createNemesis } from '../../faults/sim-target.ts'
 import type { Layer, LayerRunOptions, SimResult } from '../layer.ts'
-import { CoreCluster } from '../raft/cluster.ts'
+import { RaftCoreCluster } from '../raft/cluster.ts'
 import {
   parseRaftScenario,
   type RaftScenario,
@@ -40,7 +40,7 @@ const idleMs = 450
 
 interface Parts {
   readonly simulation: Simulation
-  readonly cluster: CoreCluster
+  readonly cluster: RaftCoreCluster
   readonly nemesis: Nemesis
 }
 
@@ -48,7 +48,7 @@ async function run(scenario: RaftScenario, options: LayerRunOptions): Promise<Si
   const { settings } = scenario
   const simulation = new Simulation(BigInt(scenario.seed), settings.faultsEndMs)
   simulation.drawLimits()
-  const cluster = new CoreCluster(simulation, settings)
+  const cluster = new RaftCoreCluster(simulation, settings)
   const nemesis = createNemesis({ simulation, store: cluster, operator: cluster })
   await simulation.run(play(scenario, { simulation, cluster, nemesis }), options)
   return simulation.resultOf(scenario, {

@@ -10,7 +10,11 @@ import { RawNode, type Ready } from '../../../../raft/raw-node.ts'
 import type { SnapshotMeta } from '../../../../raft/state-machine.ts'
 import type { ConfState, MemberId } from '../../../../raft/types.ts'
 import { toLogIndex } from '../../../../raft/types.ts'
-import { type MemberState, memberStateOf, type Step } from '../../../../raft/model/safety.ts'
+import {
+  type ObservedMemberState,
+  memberStateOf,
+  type MemberTransition,
+} from '../../../../raft/model/safety.ts'
 import type { Simulation } from '../../run/simulation.ts'
 import { Slot } from '../../run/slot.ts'
 import type { FrameFaults } from '../store/peer-tap.ts'
@@ -24,7 +28,7 @@ export interface MemberParts {
   readonly settings: RaftSettings
   readonly network: CoreNetwork
   readonly contract: CoreContract
-  readonly onStep: (step: Step, core: RawNode) => void
+  readonly onStep: (step: MemberTransition, core: RawNode) => void
   readonly onDown: (name: string) => void
 }
 
@@ -58,7 +62,7 @@ export class CoreMember {
   }
 
   /** The member's status after its last turn. Undefined while it is down. */
-  get status(): MemberState | undefined {
+  get status(): ObservedMemberState | undefined {
     return this.running?.status
   }
 
@@ -70,7 +74,7 @@ export class CoreMember {
 /** One run of a member's process, from its start to its crash. */
 export class CoreProcess {
   readonly core: RawNode
-  status: MemberState | undefined
+  status: ObservedMemberState | undefined
   readonly #process: SimProcess
   readonly #disk: ModelDisk
   readonly #parts: MemberParts

@@ -1,10 +1,17 @@
 /** The scenarios of the Raft layer. They use the store's fault profiles, without the faults of real disks. */
 import { pick, seededRandom } from '../../../../lib/platform/random.ts'
-import type { CoreOptions } from '../../../../raft/state.ts'
+import type { RaftCoreOptions } from '../../../../raft/state.ts'
 import type { FaultKind, UntimedFault } from '../../../../lib/faults/fault.ts'
 import type { BaseScenario } from '../layer.ts'
 import { profileOf } from '../../scenarios/profiles.ts'
-import { between, checkScenario, oneOf, optional, record, time } from '../../../workloads/scenario-rules.ts'
+import {
+  between,
+  checkScenario,
+  oneOf,
+  optional,
+  recordRule,
+  time,
+} from '../../../workloads/scenario-rules.ts'
 import { endings, memberNames } from '../../scenarios/scenario.ts'
 import { drawSchedule } from '../../scenarios/swarm.ts'
 import { type Noise, noNoise } from './network.ts'
@@ -17,7 +24,7 @@ export const raftEndings = {
 
 export interface RaftSettings {
   readonly members: number
-  readonly core: Required<Omit<CoreOptions, 'incarnation'>>
+  readonly core: Required<Omit<RaftCoreOptions, 'incarnation'>>
   readonly heldLogBytes: number
   readonly snapshotEntries: number
   readonly syncUs: number
@@ -122,14 +129,14 @@ export function parseRaftScenario(value: unknown): RaftScenario {
     maxApplyBytes: limit,
     pacingDelayMs: time,
   }
-  const settings = record({
+  const settings = recordRule({
     members: between(1, 7),
-    core: record(core),
+    core: recordRule(core),
     heldLogBytes: limit,
     snapshotEntries: limit,
     syncUs: between(100, 1_000_000),
     batchPercent: percent,
-    noise: record({ drop: percent, duplicate: percent, reorder: percent, replay: percent }),
+    noise: recordRule({ drop: percent, duplicate: percent, reorder: percent, replay: percent }),
     pauseMs: limit,
     electionPercent: percent,
     changePercent: percent,

@@ -7,7 +7,7 @@ import { sometimes } from '../../../../lib/platform/instrumentation/coverage.ts'
 import { type GrpcChannel, GrpcError, grpcCodes } from '../../../../lib/platform/grpc.ts'
 import { pick, type Random } from '../../../../lib/platform/random.ts'
 import { type KeyValue, type StoreClient, StoreError } from '../../../../store/client/index.ts'
-import { RangeRequest, RangeStreamResponse } from '../../../../store/etcd-protocol/kv.ts'
+import { EtcdRangeRequest, RangeStreamResponse } from '../../../../store/etcd-protocol/kv.ts'
 import { HashKvRequest, HashKvResponse } from '../../../../store/etcd-protocol/maintenance.ts'
 import {
   fetchSnapshot,
@@ -16,12 +16,12 @@ import {
   SnapshotRefused,
 } from '../../../../store/index.ts'
 import { openStoreMachine } from '../../../../store/machine/boot.ts'
-import { toKeyValue } from '../../../../store/mvcc/record.ts'
+import { decodeKeyValue } from '../../../../store/mvcc/record.ts'
 import { readTxn } from '../../../../store/txn/txn.ts'
-import { bytesOf, textOf } from '../../../../store/model/key-space.ts'
+import { bytesOf, binaryTextOf } from '../../../../store/model/key-space.ts'
 import { showKeyValues } from '../../../../store/model/text.ts'
 import type { Simulation } from '../../run/simulation.ts'
-import type { StoreCluster } from './cluster.ts'
+import type { SimStoreCluster } from './cluster.ts'
 
 const allKeys = { key: bytesOf('\0'), rangeEnd: bytesOf('\0') }
 const options = { timeoutMs: 500 }
@@ -35,11 +35,11 @@ interface Backup {
 
 export class BackupClient {
   readonly #simulation: Simulation
-  readonly #store: StoreCluster
+  readonly #store: SimStoreCluster
   readonly #client: StoreClient
   readonly #random: Random
 
-  constructor(simulation: Simulation, store: StoreCluster, random: Random) {
+  constructor(simulation: Simulation, store: SimStoreCluster, random: Random) {
     this.#simulation = simulation
     this.#store = store
     this.#client = store.nativeClient(simulation.outside)
@@ -93,7 +93,7 @@ export class BackupClient {
     stream.onEnd = ({ code }) => {
       if (code === grpcCodes.ok) result = entries.join()
     }
-    stream.send(RangeRequest.encode({ ...allKeys, revision }))
+    stream.send(EtcdRangeRequest.encode({ ...allKeys, revision }))
     stream.end()
     await this.#simulation.sleep(50)
     return result
@@ -118,7 +118,7 @@ export class BackupClient {
     const { mvcc, leases } = machine.state
     const request = { compare: [], success: [{ type: 'range' as const, ...allKeys }], failure: [] }
     const [result] = readTxn(mvcc, request, Infinity).results
-    const kvs = result?.type === 'range' ? result.records.map(toKeyValue) : []
+    const kvs = result?.type === 'range' ? result.records.map(decodeKeyValue) : []
     const orphans = kvs.filter(({ lease }) => lease !== undefined && !leases.has(lease))
     if (orphans.length > 0) this.#violate(`a file lacks the leases of ${showKeyValues(orphans)}`)
     await machine.close()
@@ -145,5 +145,5 @@ export class BackupClient {
 }
 
 function showEntry({ key, value, modRevision }: Pick<KeyValue, 'key' | 'value' | 'modRevision'>): string {
-  return `${textOf(key)}=${textOf(value)}@${modRevision}`
+  return `${binaryTextOf(key)}=${binaryTextOf(value)}@${modRevision}`
 }

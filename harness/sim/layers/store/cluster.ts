@@ -7,11 +7,11 @@ import { simIdentity } from '../../../../lib/platform/sim/index.ts'
 import type { MemberId } from '../../../../raft/index.ts'
 import { createEtcdClient, createStoreClient, type StoreClient } from '../../../../store/client/index.ts'
 import { RaftObserver, rankMembers } from '../../oracles/raft-observer.ts'
-import type { Step } from '../../../../raft/model/safety.ts'
-import { Replicas } from '../../oracles/replicas.ts'
-import { memberNames, type Scenario, type Settings } from '../../scenarios/scenario.ts'
-import type { Problem, Simulation } from '../../run/simulation.ts'
-import { SimMember } from './member.ts'
+import type { MemberTransition } from '../../../../raft/model/safety.ts'
+import { ReplicaOracle } from '../../oracles/replicas.ts'
+import { memberNames, type SimScenario, type ScenarioSettings } from '../../scenarios/scenario.ts'
+import type { UnmetCondition, Simulation } from '../../run/simulation.ts'
+import { SimStoreMember } from './member.ts'
 
 /** The common name in the certificate of all clients. */
 export const clientName = 'simulation'
@@ -23,16 +23,16 @@ const tls = simIdentity('store-ca', clientName)
 export const peerAddress = (host: string, port = 2380): Address => ({ host, port })
 const clientAddress = (host: string): Address => ({ host, port: 2379 })
 
-type StoreSettings = Scenario['settings'] & {
+type StoreSettings = SimScenario['settings'] & {
   /** Omits the reads that check each member's read index. They keep the cluster from being idle. */
   readonly isUnprobed?: boolean
 }
 
-export class StoreCluster {
+export class SimStoreCluster {
   /** Includes removed members. */
-  readonly members = new Map<string, SimMember>()
+  readonly members = new Map<string, SimStoreMember>()
   readonly observer: RaftObserver
-  readonly replicas: Replicas
+  readonly replicas: ReplicaOracle
   readonly #simulation: Simulation
   readonly #settings: StoreSettings
   readonly #joinListeners: ((name: string) => void)[] = []
@@ -45,7 +45,7 @@ export class StoreCluster {
     this.#settings = settings
     this.#isOperatorCareless = simulation.world.random.fork('flags').int(2) === 0
     this.observer = new RaftObserver(simulation)
-    this.replicas = new Replicas((...violation) => simulation.violate(...violation))
+    this.replicas = new ReplicaOracle((...violation) => simulation.violate(...violation))
   }
 
   start(): void {
@@ -67,7 +67,7 @@ export class StoreCluster {
     return this.#membership ? [...this.#membership.ids.keys()].sort() : memberNames(this.#settings.members)
   }
 
-  get tuning(): Settings['tuning'] {
+  get tuning(): ScenarioSettings['tuning'] {
     return this.#settings.tuning
   }
 
@@ -75,7 +75,7 @@ export class StoreCluster {
     return this.observer.safety.commitIndex
   }
 
-  get leader(): SimMember | undefined {
+  get leader(): SimStoreMember | undefined {
     const first = this.members.get(rankMembers(this.names, this.members)[0] ?? '')
     return first?.status?.role === 'leader' ? first : undefined
   }
@@ -115,7 +115,7 @@ export class StoreCluster {
   }
 
   /** Reports a problem unless there is a leader, and every member is a voter that has applied `index`. */
-  findLag(index: number): Problem {
+  findLag(index: number): UnmetCondition {
     const leader = this.leader?.status
     if (!leader) return 'there is no leader'
     const { learners, votersOutgoing } = leader.confState
@@ -147,7 +147,7 @@ export class StoreCluster {
     const { slots } = this.#simulation
     const { tuning, checkpointMs, syncUs, extraClients } = this.#settings
     const addressOf = (each: string): Address => this.members.get(each)?.peerAddress ?? peerAddress(each)
-    const member = new SimMember(this.#simulation, {
+    const member = new SimStoreMember(this.#simulation, {
       config: {
         name,
         initialCluster: this.names.map((each) => ({ name: each, address: addressOf(each) })),
@@ -183,7 +183,7 @@ export class StoreCluster {
   }
 
   /** Starts the members that have been added to the cluster, and moves those whose address has changed. */
-  #follow(member: SimMember, { after: { appliedIndex } }: Step): void {
+  #follow(member: SimStoreMember, { after: { appliedIndex } }: MemberTransition): void {
     if (!member.running || appliedIndex <= (this.#membership?.index ?? 0)) return
     const { members } = member.running.inspect.machine.peers()
     // Wait for all initial members, which appear in the log one by one.

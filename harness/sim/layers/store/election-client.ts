@@ -17,9 +17,9 @@ import {
 } from '../../../../store/etcd-protocol/concurrency.ts'
 import { HeaderOnly } from '../../../../store/etcd-protocol/header.ts'
 import { LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } from '../../../../store/etcd-protocol/lease.ts'
-import { bytesOf, textOf } from '../../../../store/model/key-space.ts'
+import { bytesOf, binaryTextOf } from '../../../../store/model/key-space.ts'
 import type { Simulation } from '../../run/simulation.ts'
-import type { StoreCluster } from './cluster.ts'
+import type { SimStoreCluster } from './cluster.ts'
 
 const name = bytesOf('/election')
 const prefix = bytesOf('/election/')
@@ -32,11 +32,11 @@ type Candidate = Pick<KeyValue, 'key' | 'value' | 'createRevision'>
 
 export class ElectionClient {
   readonly #simulation: Simulation
-  readonly #store: StoreCluster
+  readonly #store: SimStoreCluster
   readonly #client: StoreClient
   readonly #random: Random
 
-  constructor(simulation: Simulation, store: StoreCluster, random: Random) {
+  constructor(simulation: Simulation, store: SimStoreCluster, random: Random) {
     this.#simulation = simulation
     this.#store = store
     this.#client = store.nativeClient(simulation.outside)
@@ -62,7 +62,9 @@ export class ElectionClient {
     const candidates = await this.#candidatesAt(undefined)
     // No older candidate may exist. The winner's own key may be missing, if its lease has expired since.
     if (candidates.findIndex(({ createRevision }) => createRevision === leader.rev) > 0)
-      this.#violate(`${textOf(leader.key)} was elected after ${show(candidates[0])}, which still exists`)
+      this.#violate(
+        `${binaryTextOf(leader.key)} was elected after ${show(candidates[0])}, which still exists`,
+      )
     sometimes('store: a leader is elected while another candidate waits', candidates.length > 1)
     await this.#checkLease(lease)
     await this.#proclaim(leader)
@@ -71,7 +73,7 @@ export class ElectionClient {
     if (this.#random.int(2) === 0) await this.#call('Resign', ResignRequest.encode({ leader }))
     else await this.#client.leaseRevoke(lease, options)
     await this.#proclaim(leader)
-    this.#violate(`${textOf(leader.key)} proclaimed a value after it had resigned`)
+    this.#violate(`${binaryTextOf(leader.key)} proclaimed a value after it had resigned`)
   }
 
   /** A lease that has expired has a negative TTL and no keys. */
@@ -80,8 +82,8 @@ export class ElectionClient {
     const response = await this.#call('LeaseTimeToLive', request, '/etcdserverpb.Lease')
     const { header, ttl, keys } = LeaseTimeToLiveResponse.decode(response)
     const attached = (await this.#candidatesAt(header?.revision)).filter(({ lease }) => lease === id)
-    const found = keys.map(textOf).join()
-    const expected = attached.map(({ key }) => textOf(key)).join()
+    const found = keys.map(binaryTextOf).join()
+    const expected = attached.map(({ key }) => binaryTextOf(key)).join()
     if (found !== expected || ttl > ttlSeconds)
       this.#violate(`the lease ${id} of [${expected}] reports the keys [${found}] and a TTL of ${ttl} s`)
   }
@@ -144,5 +146,5 @@ export class ElectionClient {
 
 function show(candidate: Candidate | undefined): string {
   if (!candidate) return 'nothing'
-  return `${textOf(candidate.key)}=${textOf(candidate.value)} (created at ${candidate.createRevision})`
+  return `${binaryTextOf(candidate.key)}=${binaryTextOf(candidate.value)} (created at ${candidate.createRevision})`
 }

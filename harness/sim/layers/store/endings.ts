@@ -7,9 +7,9 @@ import type { Nemesis } from '../../../../lib/faults/nemesis.ts'
 import { messageOf } from '../../../../lib/platform/assert.ts'
 import { defaultTuning, type MemberId } from '../../../../raft/index.ts'
 import type { StoreClient, TxnRequest } from '../../../../store/client/index.ts'
-import { type Ending, endings, isHarmless } from '../../scenarios/scenario.ts'
+import { type ScenarioEnding, endings, isHarmless } from '../../scenarios/scenario.ts'
 import type { Simulation } from '../../run/simulation.ts'
-import type { StoreCluster } from './cluster.ts'
+import type { SimStoreCluster } from './cluster.ts'
 
 const serveWithinMs = 10_000
 /** The time in which a member could disrupt the leader. It is longer than an election timeout. */
@@ -20,12 +20,12 @@ const key = new TextEncoder().encode('/ending')
 const write: TxnRequest = { compare: [], success: [{ type: 'put', key, value: key }], failure: [] }
 
 export async function playEnding(
-  ending: Ending,
+  ending: ScenarioEnding,
   {
     simulation,
     store,
     nemesis,
-  }: { readonly simulation: Simulation; readonly store: StoreCluster; readonly nemesis: Nemesis },
+  }: { readonly simulation: Simulation; readonly store: SimStoreCluster; readonly nemesis: Nemesis },
 ): Promise<void> {
   for (const name of store.names)
     await serve(simulation, store.etcdClient(simulation.outside, [name]), `through ${name}`)
@@ -50,7 +50,7 @@ export async function playEnding(
 }
 
 /** Checks that no member waits for an election timeout, since a killed leader's port refuses connections. */
-async function abandonsLeader(simulation: Simulation, store: StoreCluster, id: MemberId): Promise<void> {
+async function abandonsLeader(simulation: Simulation, store: SimStoreCluster, id: MemberId): Promise<void> {
   const { electionTimeoutMs, heartbeatMs } = { ...defaultTuning, ...store.tuning }
   await simulation.sleep(electionTimeoutMs - 2 * heartbeatMs)
   const name = store.names.find((each) => store.members.get(each)?.status?.leaderId === id)
@@ -70,7 +70,7 @@ async function serve(simulation: Simulation, client: StoreClient, how: string): 
 /**
  * Retries would hide a request that gets stuck, so one round of concurrent requests must pass without any.
  */
-async function servesReliably(simulation: Simulation, store: StoreCluster): Promise<void> {
+async function servesReliably(simulation: Simulation, store: SimStoreCluster): Promise<void> {
   const clients = store.names.slice(0, 3).map((name) => store.etcdClient(simulation.outside, [name]))
   const random = simulation.world.random.fork('healthy requests')
   const work = async (client: StoreClient): Promise<void> => {
@@ -95,7 +95,7 @@ async function servesReliably(simulation: Simulation, store: StoreCluster): Prom
  * Checks that the members release old log entries. Only applied entries start a checkpoint, so this keeps
  * writing while a log is too long.
  */
-async function releasesLog(simulation: Simulation, store: StoreCluster): Promise<void> {
+async function releasesLog(simulation: Simulation, store: SimStoreCluster): Promise<void> {
   const { snapshotEntries, catchUpEntries } = { ...defaultTuning, ...store.tuning }
   const client = store.nativeClient(simulation.outside)
   await simulation.eventually('the release of old log entries', 3 * serveWithinMs, async () => {

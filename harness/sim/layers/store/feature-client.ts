@@ -14,11 +14,11 @@ import {
 import {
   bytesOf,
   everyOperation,
-  execute,
-  type Keys,
-  keysIn,
+  executeModelTxn,
+  type LiveKeys,
+  keysInSpan,
   refusalsOf,
-  textOf,
+  binaryTextOf,
 } from '../../../../store/model/key-space.ts'
 import { drawRange, drawTxn, type RequestContext } from '../machine/requests.ts'
 import { showEvent, showKeyValues, showRequest, showResponse } from '../../../../store/model/text.ts'
@@ -33,7 +33,7 @@ export class FeatureClient {
   readonly #simulation: Simulation
   readonly #client: StoreClient
   readonly #random: Random
-  #keys: Keys = new Map()
+  #keys: LiveKeys = new Map()
   #revision = 1
 
   constructor(simulation: Simulation, client: StoreClient, random: Random) {
@@ -79,18 +79,18 @@ export class FeatureClient {
   async #check(request: TxnRequest, response: TxnResponse): Promise<void> {
     const revision = response.revision - Number(hasWritten(response))
     const named = everyOperation(request).flatMap((each) => (each.type === 'range' && each.revision) || [])
-    const states = new Map<number, Keys>()
+    const states = new Map<number, LiveKeys>()
     for (const each of new Set([revision, response.revision, ...named])) {
       const { kvs } = await this.#client.range({ ...allKeys, revision: each }, options)
-      states.set(each, new Map(kvs.map((kv) => [textOf(kv.key), kv])))
+      states.set(each, new Map(kvs.map((kv) => [binaryTextOf(kv.key), kv])))
     }
-    const keysAt = (at: number): Keys => states.get(at) ?? new Map()
+    const keysAt = (at: number): LiveKeys => states.get(at) ?? new Map()
     const space = { revision, compactRevision: 0, keysAt, hasLease: () => false }
     const refusals = refusalsOf(space, request)
     if (refusals.length > 0) return this.#compare(request, showResponse(response), refusals.join(' or '))
-    const effect = execute(space, request)
-    const show = (shown: TxnResponse, keys: Keys): string =>
-      `${showResponse(shown)}, leaving ${showKeyValues(keysIn(keys, allKeys))}`
+    const effect = executeModelTxn(space, request)
+    const show = (shown: TxnResponse, keys: LiveKeys): string =>
+      `${showResponse(shown)}, leaving ${showKeyValues(keysInSpan(keys, allKeys))}`
     this.#compare(request, show(response, keysAt(response.revision)), show(effect.response, effect.keys))
     this.#keys = effect.keys
     this.#revision = response.revision
@@ -99,7 +99,8 @@ export class FeatureClient {
       .filter(({ type }) => type === filter)
       .map((event) => showEvent({ ...event, prevKv: undefined }))
     // Skip a transaction that changes a key twice. At the compact revision, a watch omits the earlier change.
-    const isDistinct = new Set(effect.events.map(({ kv }) => textOf(kv.key))).size === effect.events.length
+    const isDistinct =
+      new Set(effect.events.map(({ kv }) => binaryTextOf(kv.key))).size === effect.events.length
     if (expected.length > 0 && isDistinct)
       await this.#checkWatch(filter === 'put' ? { noDelete: true } : { noPut: true }, expected)
   }

@@ -11,7 +11,7 @@ import {
   LeaseKeepAliveResponse,
 } from '../../../../store/etcd-protocol/lease.ts'
 import type { Simulation } from '../../run/simulation.ts'
-import type { StoreCluster } from './cluster.ts'
+import type { SimStoreCluster } from './cluster.ts'
 
 const ttlSeconds = 2
 /** The tolerance for an early expiry. The store counts whole milliseconds, and each leader rounds again. */
@@ -20,7 +20,7 @@ const roundingMs = 10
 /** Runs until the simulation ends. `clockRateMax` is the highest rate of any member's clock. */
 export async function keepLease(
   simulation: Simulation,
-  store: StoreCluster,
+  store: SimStoreCluster,
   clockRateMax: number,
 ): Promise<never> {
   const { world } = simulation

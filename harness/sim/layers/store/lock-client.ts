@@ -6,17 +6,17 @@ import { GrpcError } from '../../../../lib/platform/grpc.ts'
 import { pick, type Random } from '../../../../lib/platform/random.ts'
 import { prefixEnd, StoreError } from '../../../../store/client/index.ts'
 import { LockRequest, LockResponse, UnlockRequest } from '../../../../store/etcd-protocol/concurrency.ts'
-import { bytesOf, textOf } from '../../../../store/model/key-space.ts'
+import { bytesOf, binaryTextOf } from '../../../../store/model/key-space.ts'
 import { showKeyValues } from '../../../../store/model/text.ts'
 import type { Simulation } from '../../run/simulation.ts'
-import type { StoreCluster } from './cluster.ts'
+import type { SimStoreCluster } from './cluster.ts'
 
 const name = '/lock'
 const contenders = { key: bytesOf(`${name}/`), rangeEnd: prefixEnd(bytesOf(`${name}/`)) }
 const options = { timeoutMs: 500 }
 
 export async function contendForLock(
-  { simulation, store }: { readonly simulation: Simulation; readonly store: StoreCluster },
+  { simulation, store }: { readonly simulation: Simulation; readonly store: SimStoreCluster },
   random: Random,
   untilMs: number,
 ): Promise<void> {
@@ -36,10 +36,10 @@ export async function contendForLock(
         options,
       )
       // No older key may exist. The holder's own key may be missing, if its lease has expired since.
-      if (kvs.findIndex((kv) => textOf(kv.key) === textOf(key)) > 0)
+      if (kvs.findIndex((kv) => binaryTextOf(kv.key) === binaryTextOf(key)) > 0)
         simulation.violate(
           'locks',
-          `${textOf(key)} got the lock, but is not the oldest of ${showKeyValues(kvs)}`,
+          `${binaryTextOf(key)} got the lock, but is not the oldest of ${showKeyValues(kvs)}`,
         )
       sometimes('store: a lock is held while another client waits', kvs.length > 1)
       await simulation.sleep(random.int(150))

@@ -17,8 +17,8 @@ import {
 } from '../../../../store/index.ts'
 import { DurableLog } from '../../oracles/durable-log.ts'
 import type { RaftObserver } from '../../oracles/raft-observer.ts'
-import type { Step } from '../../../../raft/model/safety.ts'
-import type { Replicas } from '../../oracles/replicas.ts'
+import type { MemberTransition } from '../../../../raft/model/safety.ts'
+import type { ReplicaOracle } from '../../oracles/replicas.ts'
 import type { Simulation } from '../../run/simulation.ts'
 import { Slot } from '../../run/slot.ts'
 import { type FrameFaults, tapPeers } from './peer-tap.ts'
@@ -38,10 +38,10 @@ interface MemberOptions {
   readonly checkpointMs: number
   readonly isUnprobed: boolean
   readonly observer: RaftObserver
-  readonly replicas: Replicas
+  readonly replicas: ReplicaOracle
 }
 
-export class SimMember {
+export class SimStoreMember {
   readonly name: string
   readonly slot: Slot
   readonly backend: MemoryBackendHost
@@ -138,7 +138,7 @@ export class SimMember {
   }
 
   /** Runs the oracles on what the member's last event did. Undefined while it is starting. */
-  observe(): Step | undefined {
+  observe(): MemberTransition | undefined {
     const { name } = this
     const { requestCount } = this.slot.machine.disk
     if (requestCount > this.#diskRequests) this.#simulation.fire('before-sync', name)
@@ -147,7 +147,14 @@ export class SimMember {
     const { member, status: before } = this.#running
     const after = member.inspect.raft.status()
     const checkpointIndex = member.inspect.machine.durableIndex()
-    const step: Step = { name, before, after, records: this.#wal.read(), checkpointIndex, sent: this.#sent }
+    const step: MemberTransition = {
+      name,
+      before,
+      after,
+      records: this.#wal.read(),
+      checkpointIndex,
+      sent: this.#sent,
+    }
     this.#running.status = after
     this.#sent = []
     this.#options.observer.observe(step)

@@ -13,20 +13,20 @@ import {
 import { replaceMember } from '../../../../store/index.ts'
 import type { Administration } from '../../faults/sim-target.ts'
 import type { Simulation } from '../../run/simulation.ts'
-import { peerAddress, type StoreCluster } from './cluster.ts'
+import { peerAddress, type SimStoreCluster } from './cluster.ts'
 
 const membersMax = 7
 const timeoutMs = 2000
 const promoteEveryMs = 700
 
-export class Operator implements Administration {
+export class StoreOperator implements Administration {
   readonly #simulation: Simulation
-  readonly #store: StoreCluster
+  readonly #store: SimStoreCluster
   readonly #random: Random
   #lastNumber: number
   #inFlight = 0
 
-  constructor(simulation: Simulation, store: StoreCluster) {
+  constructor(simulation: Simulation, store: SimStoreCluster) {
     this.#simulation = simulation
     this.#store = store
     this.#random = simulation.world.random.fork('operator')

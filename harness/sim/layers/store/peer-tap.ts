@@ -7,8 +7,8 @@ import type { Platform } from '../../../../lib/platform/platform.ts'
 import { pick } from '../../../../lib/platform/random.ts'
 import type { Entry } from '../../../../raft/index.ts'
 import type { WireMessage } from '../../../../raft/message.ts'
-import { decodeMessages } from '../../../../raft/transport/codec.ts'
-import { decodeHello, type Hello } from '../../../../raft/transport/handshake.ts'
+import { decodeRaftMessages } from '../../../../raft/transport/codec.ts'
+import { decodeHello, type PeerHello } from '../../../../raft/transport/handshake.ts'
 import { isDiscoveryRequest } from '../../../../raft/transport/discovery.ts'
 
 /** The percentage of frames on one directed link that each fault affects. */
@@ -41,8 +41,8 @@ export function tapPeers({ network, clock, random: parent }: Platform, options: 
   const tap = (connection: FrameConnection): FrameConnection => {
     const send = connection.send.bind(connection)
     const faults = options.faultsTo(connection.remote.host)
-    const sendMessages = (frame: Uint8Array, hello: Hello): void => {
-      const messages = decodeMessages(frame, hello)
+    const sendMessages = (frame: Uint8Array, hello: PeerHello): void => {
+      const messages = decodeRaftMessages(frame, hello)
       options.onMessages(messages)
       const entry = messages.find((message) => message.type === 'append')?.entries[0]
       if (heldAtMs !== clock.monotonicMs() && entry && options.holdsBack(entry))
@@ -60,7 +60,7 @@ export function tapPeers({ network, clock, random: parent }: Platform, options: 
         !messages.some(({ type }) => type === 'forward' || type === 'peer-request')
       if (isLate || isRepeated) clock.setTimer(random.float() * pick(random, latenessesMs), () => send(frame))
     }
-    let hello: Hello | undefined
+    let hello: PeerHello | undefined
     let firstFrameMs: number | undefined
     connection.send = (frame) => {
       if (hello?.channel === 'raft') return sendMessages(frame, hello)

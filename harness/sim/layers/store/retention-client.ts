@@ -4,7 +4,7 @@ import type { Random } from '../../../../lib/platform/random.ts'
 import { type StoreClient, StoreError } from '../../../../store/client/index.ts'
 import { bytesOf } from '../../../../store/model/key-space.ts'
 import type { Simulation } from '../../run/simulation.ts'
-import { retentionMs, type StoreCluster } from './cluster.ts'
+import { retentionMs, type SimStoreCluster } from './cluster.ts'
 
 const key = bytesOf('/retention')
 const options = { timeoutMs: 500 }
@@ -19,7 +19,7 @@ export interface RetentionOptions {
 
 export async function checkRetention(
   simulation: Simulation,
-  store: StoreCluster,
+  store: SimStoreCluster,
   { random, untilMs, clockRateMax }: RetentionOptions,
 ): Promise<void> {
   const client = store.nativeClient(simulation.outside)

@@ -6,10 +6,10 @@ import { sometimes } from '../../../../lib/platform/instrumentation/coverage.ts'
 import { GrpcError, grpcCodes } from '../../../../lib/platform/grpc.ts'
 import { pick, type Random } from '../../../../lib/platform/random.ts'
 import * as auth from '../../../../store/etcd-protocol/auth.ts'
-import { PutRequest, RangeRequest } from '../../../../store/etcd-protocol/kv.ts'
+import { PutRequest, EtcdRangeRequest } from '../../../../store/etcd-protocol/kv.ts'
 import { bytesOf } from '../../../../store/model/key-space.ts'
 import type { Simulation } from '../../run/simulation.ts'
-import { clientName, type StoreCluster } from './cluster.ts'
+import { clientName, type SimStoreCluster } from './cluster.ts'
 
 const timeoutMs = 300
 const pauseMsMax = 100
@@ -24,14 +24,14 @@ interface Login {
 
 export class TokenClient {
   readonly #simulation: Simulation
-  readonly #store: StoreCluster
+  readonly #store: SimStoreCluster
   readonly #random: Random
   readonly #prefix: string
   #users = 0
   readonly #valid: Login[] = []
   readonly #revoked: Login[] = []
 
-  constructor(simulation: Simulation, store: StoreCluster, random: Random, prefix: string) {
+  constructor(simulation: Simulation, store: SimStoreCluster, random: Random, prefix: string) {
     this.#simulation = simulation
     this.#store = store
     this.#random = random
@@ -107,7 +107,7 @@ export class TokenClient {
   #use(token: string, member: string): Promise<unknown> {
     return this.#random.int(2) === 0
       ? this.#call('KV/Put', PutRequest.encode({ key, value: key }), member, { token })
-      : this.#call('KV/Range', RangeRequest.encode({ key }), member, { token })
+      : this.#call('KV/Range', EtcdRangeRequest.encode({ key }), member, { token })
   }
 
   #call(

@@ -9,10 +9,10 @@ import { reconcile } from '../../../../raft/driver/boot.ts'
 import { type LogPosition, toLogIndex, toMemberId, toTerm } from '../../../../raft/types.ts'
 import { WalError } from '../../../../raft/wal/recovery.ts'
 import { Wal } from '../../../../raft/wal/wal.ts'
-import { type PlayerScenario, playerLayer, type Player } from '../../scenarios/player-layer.ts'
+import { type PlayerScenario, playerLayer, type ActionPlayer } from '../../scenarios/player-layer.ts'
 import type { Layer } from '../layer.ts'
 import type { Simulation } from '../../run/simulation.ts'
-import { areSameEntries, describeLog, LogModel } from '../wal/log-model.ts'
+import { areSameLogEntries, describeLog, LogModel } from '../wal/log-model.ts'
 
 const kinds = {
   append: [12, 100],
@@ -42,7 +42,7 @@ interface Install {
   phase: 'marking' | 'marked' | 'switched'
 }
 
-class WalPlayer implements Player<keyof typeof kinds> {
+class WalPlayer implements ActionPlayer<keyof typeof kinds> {
   readonly #simulation: Simulation
   readonly #model = new LogModel()
   #running: { readonly process: SimProcess; readonly wal: Wal } | undefined
@@ -225,7 +225,7 @@ class WalPlayer implements Player<keyof typeof kinds> {
     let bytes = 0
     const expected = wanted.filter(({ data }, at) => (bytes += data.length) <= bytesMax || at === 0)
     const found = this.#wal.read(first.index, last.index, bytesMax)
-    if (!areSameEntries(found, expected))
+    if (!areSameLogEntries(found, expected))
       this.#simulation.violate(
         'model',
         `a read of entries ${first.index} to ${last.index} within ${bytesMax} bytes returned ${found.length} other entries`,

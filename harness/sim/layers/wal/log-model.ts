@@ -1,7 +1,7 @@
 /** What a WAL must contain: its state after the last durable write, and after each later one. */
 import { defined } from '../../../../lib/platform/assert.ts'
 import { pick, type Random } from '../../../../lib/platform/random.ts'
-import type { DiskWrite, Restored } from '../../../../raft/raw-node.ts'
+import type { DiskWrite, RestoredState } from '../../../../raft/raw-node.ts'
 import {
   type Entry,
   type HardState,
@@ -97,14 +97,14 @@ export class LogModel {
   }
 
   /** Continues from the state that a restart found. Returns false if that is none of the possible ones. */
-  recover({ hardState, offset, entries }: Restored): boolean {
+  recover({ hardState, offset, entries }: RestoredState): boolean {
     const isFound = (state: LogState): boolean => {
       const skipped = offset.index - state.base.index
       const isBlank = state.sequence === 0 && hardState.term === 0
       return (
         (isBlank || describeHardState(hardState) === describeHardState(state.hardState)) &&
         (skipped === 0 ? state.base : state.entries[skipped - 1])?.term === offset.term &&
-        areSameEntries(entries, state.entries.slice(skipped))
+        areSameLogEntries(entries, state.entries.slice(skipped))
       )
     }
     const found = offset.index <= this.applied.index ? this.#states.findLast(isFound) : undefined
@@ -113,13 +113,13 @@ export class LogModel {
   }
 }
 
-export function areSameEntries(a: readonly Entry[], b: readonly Entry[]): boolean {
+export function areSameLogEntries(a: readonly Entry[], b: readonly Entry[]): boolean {
   const isSame = ({ index, term, data }: Entry, at: number): boolean =>
     b[at]?.index === index && b[at].term === term && Buffer.compare(b[at].data, data) === 0
   return a.length === b.length && a.every(isSame)
 }
 
-export function describeLog({ hardState, entries }: Pick<Restored, 'hardState' | 'entries'>): string {
+export function describeLog({ hardState, entries }: Pick<RestoredState, 'hardState' | 'entries'>): string {
   return `${describeHardState(hardState)} and [${entries.map(({ index, term }) => `${index}/${term}`).join(' ')}]`
 }
 

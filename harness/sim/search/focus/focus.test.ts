@@ -1,6 +1,6 @@
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
-import { coverageOf } from './focused-build.ts'
+import { focusCoverageOf } from './focused-build.ts'
 import { instrument } from './instrument.ts'
 import { branch, hit, takeHits } from './probes.ts'
 import { changedLines } from './targets.ts'
@@ -22,7 +22,7 @@ function measure(list: readonly number[], lines?: readonly number[]) {
   const result: unknown = runInNewContext(`${code}; f(list)`, { list, $hit: hit, $branch: branch })
   const hits = new Set(takeHits(probes.length).counts.keys())
   const targets = [{ path: 'f.ts', source, lines, probes, first: 0 }]
-  return { result, ...coverageOf({ targets, unused: [] }, hits) }
+  return { result, ...focusCoverageOf({ targets, unused: [] }, hits) }
 }
 
 t.test('probes do not change what code computes', async (t) => {

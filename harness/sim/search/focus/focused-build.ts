@@ -2,12 +2,12 @@
 import { buildWorker } from '../patch.ts'
 import type { Focus } from '../batch.ts'
 import { countersIn } from '../counters.ts'
-import { instrument, type Probe } from './instrument.ts'
+import { instrument, type CoverageProbe } from './instrument.ts'
 import { probesMax } from './probes.ts'
-import type { Target } from './targets.ts'
+import type { FocusTarget } from './targets.ts'
 
-export interface ProbedTarget extends Target {
-  readonly probes: readonly Probe[]
+export interface ProbedTarget extends FocusTarget {
+  readonly probes: readonly CoverageProbe[]
   /** The number of the file's first probe. */
   readonly first: number
 }
@@ -23,7 +23,7 @@ export interface FocusedBuild {
 const runtimePath = 'harness/sim/search/focus/probes.ts'
 
 /** @throws if the files have too many probes, or do not compile */
-export async function buildFocused(given: readonly Target[], directory: string): Promise<FocusedBuild> {
+export async function buildFocused(given: readonly FocusTarget[], directory: string): Promise<FocusedBuild> {
   const sources = new Map<string, string>()
   const targets: ProbedTarget[] = []
   let changed = ''
@@ -44,8 +44,11 @@ export async function buildFocused(given: readonly Target[], directory: string):
 }
 
 /** The probes that begin on a changed line, and the innermost around each such line. */
-function changedProbes(probes: readonly Probe[], lines: Target['lines']): ReadonlySet<Probe> {
-  const probesOn = (changed: number): readonly Probe[] => {
+function changedProbes(
+  probes: readonly CoverageProbe[],
+  lines: FocusTarget['lines'],
+): ReadonlySet<CoverageProbe> {
+  const probesOn = (changed: number): readonly CoverageProbe[] => {
     const around = probes.filter(({ line, lastLine }) => line <= changed && changed <= lastLine)
     const innermost = around.findLast(({ kind }) => kind === 'executed')
     return around.filter((probe) => probe.line === changed || probe === innermost)
@@ -54,7 +57,7 @@ function changedProbes(probes: readonly Probe[], lines: Target['lines']): Readon
 }
 
 /** `isTested` is false if no changed code was executed, so that the search says nothing about it. */
-export function coverageOf(
+export function focusCoverageOf(
   { targets, unused }: Pick<FocusedBuild, 'targets' | 'unused'>,
   hits: ReadonlySet<number>,
 ): { text: string; isTested: boolean } {
@@ -85,7 +88,7 @@ function describeMisses(
   hits: ReadonlySet<number>,
 ): readonly string[] {
   const missed = new Set(probes.filter((_, index) => !hits.has(first + index)))
-  const ranges: Probe[] = []
+  const ranges: CoverageProbe[] = []
   for (const probe of missed) {
     const { kind, line, lastLine, parent } = probe
     // In a whole file, one-sided conditions would bury the code that did not run.

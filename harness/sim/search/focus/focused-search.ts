@@ -10,11 +10,11 @@
  * other timing, or are aimed at the files' counters and at races around their requests.
  */
 import { defined } from '../../../../lib/platform/assert.ts'
-import type { Aims } from '../aims.ts'
-import type { Focus, Item, Search, Strategy } from '../batch.ts'
+import type { TargetedScenarios } from '../targeted-scenarios.ts'
+import type { Focus, BatchItem, SeedSearch, Strategy } from '../batch.ts'
 import type { BaseScenario, Layer } from '../../layers/layer.ts'
 import { layerNamed } from '../../layers/catalog.ts'
-import { racesAt } from '../../faults/races/aim.ts'
+import { racesAt } from '../../faults/races/target-state.ts'
 import { isHit, probed, takeHits } from './probes.ts'
 
 interface Arm {
@@ -39,7 +39,7 @@ const changedCredit = 4
 
 export class FocusedSearch implements Strategy {
   readonly #focus: Focus
-  readonly #aims: Aims
+  readonly #targetedScenarios: TargetedScenarios
   readonly #seeds: ReadonlyMap<string, { next: bigint; readonly stride: bigint }>
   readonly #credits: readonly number[]
   /** By probe, the hits of all arms, and how often a scenario was repeated for it. */
@@ -52,9 +52,9 @@ export class FocusedSearch implements Strategy {
   #hitsOfLoading: readonly number[] = []
   #surveyCpuMs = 0
 
-  constructor({ layers }: Search, focus: Focus, aims: Aims) {
+  constructor({ layers }: SeedSearch, focus: Focus, aims: TargetedScenarios) {
     this.#focus = focus
-    this.#aims = aims
+    this.#targetedScenarios = aims
     this.#seeds = new Map(
       layers.map(({ name, base, stride }) => [name, { next: BigInt(base), stride: BigInt(stride) }]),
     )
@@ -68,7 +68,7 @@ export class FocusedSearch implements Strategy {
     )
   }
 
-  async next(): Promise<Item> {
+  async next(): Promise<BatchItem> {
     const arm = this.#nextOfSurvey() ?? this.#mostRewarding()
     const layer = await layerNamed(arm.layer).load()
     if (!probed.isLoaded && this.#arms.some((each) => each.layer !== arm.layer)) {
@@ -115,10 +115,10 @@ export class FocusedSearch implements Strategy {
     // A rare state need not do harm each time, so keep aiming at the files' own counters, however often they
     // were reached.
     if ([...counts.keys()].some((probe) => this.#focus.changed[probe] === '1'))
-      for (const counter of this.#focus.counters) this.#aims.offer(layer, scenario, counter, 0)
+      for (const counter of this.#focus.counters) this.#targetedScenarios.offer(layer, scenario, counter, 0)
     for (const site of sites) {
       this.#sites.add(site)
-      this.#aims.offer(layer, scenario, racesAt(site))
+      this.#targetedScenarios.offer(layer, scenario, racesAt(site))
     }
     const news = [...this.#hitsOfLoading, ...counts.keys()].filter((probe) => !this.#reported.has(probe))
     for (const probe of news) this.#reported.add(probe)
@@ -177,7 +177,7 @@ export class FocusedSearch implements Strategy {
     const isRepeat = arm.runs > 0 && arm.runs % 2 === 0
     const isRelevant = (counter: string): boolean =>
       this.#focus.counters.includes(counter) || [...this.#sites].some((site) => counter.endsWith(` ${site}`))
-    const aimed = isRepeat && arm.runs % 6 !== 0 && this.#aims.take(arm.layer, isRelevant)
+    const aimed = isRepeat && arm.runs % 6 !== 0 && this.#targetedScenarios.take(arm.layer, isRelevant)
     if (aimed) return aimed
     const seeds = defined(this.#seeds.get(arm.layer), 'the seeds of a layer')
     const seed = seeds.next

@@ -4,7 +4,7 @@
  */
 import ts from 'typescript'
 
-export interface Probe {
+export interface CoverageProbe {
   /** A probe is hit when its code is executed, or when that code is a condition with this value. */
   readonly kind: 'executed' | 'true' | 'false'
   readonly line: number
@@ -12,30 +12,33 @@ export interface Probe {
   /** The first line of its code. */
   readonly text: string
   /** The statement or branch around it. */
-  readonly parent: Probe | undefined
+  readonly parent: CoverageProbe | undefined
 }
 
 const comparisons = new Set(['===', '!==', '<', '<=', '>', '>='])
 const shortCircuits = new Set(['&&', '||', '??'])
 
 /** The code calls `$hit` and `$branch` with numbers from `first` on, and keeps its line numbers. */
-export function instrument(source: string, first: number): { code: string; probes: readonly Probe[] } {
+export function instrument(
+  source: string,
+  first: number,
+): { code: string; probes: readonly CoverageProbe[] } {
   const file = ts.createSourceFile('source.ts', source, ts.ScriptTarget.Latest, true)
   const lineAt = (offset: number): number => file.getLineAndCharacterOfPosition(offset).line + 1
-  const probes: Probe[] = []
+  const probes: CoverageProbe[] = []
   let code = ''
   let copied = 0
   const insert = (offset: number, text: string): void => {
     code += source.slice(copied, offset) + text
     copied = offset
   }
-  const visit = (node: ts.Node, outer: Probe | undefined): void => {
+  const visit = (node: ts.Node, outer: CoverageProbe | undefined): void => {
     // A planted bug discards a condition as `void (condition)`. Add no probes, which would guide the search
     // to it.
     if (ts.isVoidExpression(node) && ts.isParenthesizedExpression(node.expression)) return
     let parent = outer
     let suffix = ''
-    const wrap = (kinds: readonly Probe['kind'][], before: string, after: string): void => {
+    const wrap = (kinds: readonly CoverageProbe['kind'][], before: string, after: string): void => {
       insert(node.getStart(), before.replace('#', String(first + probes.length)))
       suffix = after + suffix
       const [text = ''] = node.getText().split('\n', 1)

@@ -1,7 +1,7 @@
 /** The files and lines on which a search is focused. */
 import type { Platform } from '../../../../lib/platform/platform.ts'
 
-export interface Target {
+export interface FocusTarget {
   /** Relative to the project root. */
   readonly path: string
   readonly source: string
@@ -16,7 +16,7 @@ export interface Target {
 export async function readTargets(
   { files, processes }: Pick<Platform, 'files' | 'processes'>,
   named: readonly string[],
-): Promise<readonly Target[]> {
+): Promise<readonly FocusTarget[]> {
   const git = async (...args: string[]): Promise<string> => {
     if (!files.exists('.git')) return ''
     const allowFailure = args[0] === 'merge-base'
@@ -27,7 +27,7 @@ export async function readTargets(
   if (unknown !== undefined) throw new Error(`"${unknown}" is not a source file of the project`)
   const base = (await git('merge-base', 'HEAD', 'origin/HEAD')) || 'HEAD'
   const changed = `${await git('diff', '--name-only', base)}\n${await git('ls-files', '--others', '--exclude-standard')}`
-  const targets: Target[] = []
+  const targets: FocusTarget[] = []
   for (const path of new Set(named.length > 0 ? named : changed.split('\n').filter(isSource))) {
     const lines = changedLines(
       await git('diff', '--no-color', '--no-ext-diff', '--unified=0', base, '--', path),

@@ -6,10 +6,10 @@
 import { CelError, noSuchOverload } from '../errors.ts'
 import { globalFunction, memberFunction } from '../function-table.ts'
 import type { Overload } from '../function-table.ts'
-import { checkedInt, compare } from '../operations.ts'
+import { checkedInt, compareCelValues } from '../operations.ts'
 import { CelList, Opaque, Uint } from '../values.ts'
 import type { CelValue } from '../values.ts'
-import { comparisons, contentOf, intOf, succeeds, textOf, traversalCost } from './arguments.ts'
+import { comparisons, contentOf, intArgument, succeeds, textArgument, traversalCost } from './arguments.ts'
 
 const semverType = 'kubernetes.Semver'
 export const semverShape =
@@ -34,7 +34,7 @@ function normalizedVersion(text: string): string {
 }
 
 export function readSemver(text: CelValue | undefined, isNormalized?: CelValue): Opaque {
-  const source = isNormalized === true ? normalizedVersion(textOf(text)) : textOf(text)
+  const source = isNormalized === true ? normalizedVersion(textArgument(text)) : textArgument(text)
   const match = semverShape.exec(source)
   if (match === null) throw new CelError(`Invalid semantic version ${JSON.stringify(text)}`)
   const numbers = [match[1], match[2], match[3]].map((part) => BigInt(part ?? '0'))
@@ -49,16 +49,16 @@ export function readSemver(text: CelValue | undefined, isNormalized?: CelValue):
 function comparePrerelease(a: string, b: string): number {
   const isNumberA = /^\d+$/.test(a)
   const isNumberB = /^\d+$/.test(b)
-  if (isNumberA && isNumberB) return compare(BigInt(a), BigInt(b))
+  if (isNumberA && isNumberB) return compareCelValues(BigInt(a), BigInt(b))
   if (isNumberA !== isNumberB) return isNumberA ? -1 : 1
-  return compare(a, b)
+  return compareCelValues(a, b)
 }
 
 function compareSemver(a: CelValue | undefined, b: CelValue | undefined): number {
   const left = contentOf(a, Semver)
   const right = contentOf(b, Semver)
   for (const [index, number] of left.numbers.entries()) {
-    const order = compare(number, right.numbers[index] ?? 0n)
+    const order = compareCelValues(number, right.numbers[index] ?? 0n)
     if (order !== 0) return order
   }
   const pre = left.prerelease
@@ -125,13 +125,13 @@ const bitFunctions: readonly (readonly [string, (a: bigint, b: bigint) => bigint
 ]
 
 function bitsOf(value: CelValue | undefined): bigint {
-  return value instanceof Uint ? value.value : intOf(value)
+  return value instanceof Uint ? value.value : intArgument(value)
 }
 
 function extreme(values: readonly CelValue[], sign: 1 | -1): CelValue {
   const [first, ...rest] = values.length === 1 && values[0] instanceof CelList ? [...values[0]] : values
   if (first === undefined) throw new CelError('math.@min(list) argument must not be empty')
-  return rest.reduce((best, value) => (compare(value, best) * sign > 0 ? value : best), first)
+  return rest.reduce((best, value) => (compareCelValues(value, best) * sign > 0 ? value : best), first)
 }
 
 /** The maximum number of arguments to `math.greatest` and `math.least`. */
@@ -179,7 +179,7 @@ const arithmeticOverloads: readonly Overload[] = [
     globalFunction(`math.${name}`, {
       parameters: 'int, int',
       result: 'int',
-      run: (a, b) => run(intOf(a), intOf(b)),
+      run: (a, b) => run(intArgument(a), intArgument(b)),
     }),
     globalFunction(`math.${name}`, {
       parameters: name.includes('Shift') ? 'uint, int' : 'uint, uint',
@@ -187,7 +187,7 @@ const arithmeticOverloads: readonly Overload[] = [
       run: (a, b) => new Uint(BigInt.asUintN(64, run(bitsOf(a), bitsOf(b)))),
     }),
   ]),
-  globalFunction('math.bitNot', { parameters: 'int', result: 'int', run: (value) => ~intOf(value) }),
+  globalFunction('math.bitNot', { parameters: 'int', result: 'int', run: (value) => ~intArgument(value) }),
   globalFunction('math.bitNot', {
     parameters: 'uint',
     result: 'uint',

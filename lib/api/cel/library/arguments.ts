@@ -4,21 +4,21 @@
  */
 import { CelError, noSuchOverload } from '../errors.ts'
 import { type CallCost, memberFunction, type Overload } from '../function-table.ts'
-import { sizeOf, traversal } from '../runtime-cost.ts'
+import { celSizeOf, traversal } from '../runtime-cost.ts'
 import { CelList, CelMap, mapKeyOf, Opaque } from '../values.ts'
 import type { CelValue } from '../values.ts'
 
-export function textOf(value: CelValue | undefined): string {
+export function textArgument(value: CelValue | undefined): string {
   if (typeof value === 'string') return value
   throw noSuchOverload()
 }
 
-export function intOf(value: CelValue | undefined): bigint {
+export function intArgument(value: CelValue | undefined): bigint {
   if (typeof value === 'bigint') return value
   throw noSuchOverload()
 }
 
-export function listOf(value: CelValue | undefined): CelList {
+export function listArgument(value: CelValue | undefined): CelList {
   if (value instanceof CelList) return value
   throw noSuchOverload()
 }
@@ -31,7 +31,7 @@ export function contentOf<T>(value: CelValue | undefined, kind: new (...args: ne
 
 /** A cost proportional to the length of the first argument. */
 export function traversalCost(passes = 1): CallCost {
-  return ([first]) => traversal(passes * sizeOf(first))
+  return ([first]) => traversal(passes * celSizeOf(first))
 }
 
 /** The cost of reading all that a value contains. A string of fewer than ten bytes is free. */

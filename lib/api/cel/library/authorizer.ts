@@ -11,12 +11,12 @@ import { dns1123LabelProblems, nameProblems } from '../../meta/names.ts'
 import { CelError } from '../errors.ts'
 import { memberFunction } from '../function-table.ts'
 import type { Overload } from '../function-table.ts'
-import { listCost, sizeOf, traversal } from '../runtime-cost.ts'
+import { listCost, celSizeOf, traversal } from '../runtime-cost.ts'
 import { opaque } from '../types.ts'
 import type { CelType } from '../types.ts'
 import { Opaque } from '../values.ts'
 import type { CelValue } from '../values.ts'
-import { contentOf, textOf } from './arguments.ts'
+import { contentOf, textArgument } from './arguments.ts'
 
 /** The attributes of a check: a non-resource request if `path` is set, otherwise a resource request. */
 export interface AccessCheck {
@@ -173,14 +173,14 @@ export const authorizerLibrary: readonly Overload[] = [
     memberFunction(name, {
       parameters: `${on}, string`,
       result: resultType,
-      run: (value, text) => next(value, resultType, change(textOf(text))),
-      cost: ([, text]) => (name.endsWith('Selector') ? selectorCost(sizeOf(text)) : 1),
+      run: (value, text) => next(value, resultType, change(textArgument(text))),
+      cost: ([, text]) => (name.endsWith('Selector') ? selectorCost(celSizeOf(text)) : 1),
     }),
   ),
   memberFunction('serviceAccount', {
     parameters: `${authorizerType}, string, string`,
     result: authorizerType,
-    run: (value, namespace, name) => serviceAccount(value, textOf(namespace), textOf(name)),
+    run: (value, namespace, name) => serviceAccount(value, textArgument(namespace), textArgument(name)),
   }),
   ...[pathCheck, resourceCheckType].map((type) =>
     memberFunction('check', {
@@ -188,7 +188,7 @@ export const authorizerLibrary: readonly Overload[] = [
       result: decision,
       run: (value, verb) => {
         const { authorize, attributes } = contentOf(value, Check)
-        return new Opaque(decision, '', new Decision(authorize({ ...attributes, verb: textOf(verb) })))
+        return new Opaque(decision, '', new Decision(authorize({ ...attributes, verb: textArgument(verb) })))
       },
       cost: () => checkCost,
     }),

@@ -8,9 +8,9 @@ import { labelValueProblems, nameProblems, qualifiedNameProblems } from '../../m
 import { CelError } from '../errors.ts'
 import { globalFunction, memberFunction } from '../function-table.ts'
 import type { Overload } from '../function-table.ts'
-import { sizeOf, traversal } from '../runtime-cost.ts'
+import { celSizeOf, traversal } from '../runtime-cost.ts'
 import { CelList, Opaque, Optional } from '../values.ts'
-import { textOf } from './arguments.ts'
+import { textArgument } from './arguments.ts'
 import { checkRequestUrl } from './request-url.ts'
 
 type Problems = (text: string) => readonly string[]
@@ -59,7 +59,8 @@ export const formatLibrary: readonly Overload[] = [
   globalFunction('format.named', {
     parameters: 'string',
     result: `optional_type(${formatType})`,
-    run: (name) => (formats.has(textOf(name)) ? new Optional(formatValue(textOf(name))) : new Optional()),
+    run: (name) =>
+      formats.has(textArgument(name)) ? new Optional(formatValue(textArgument(name))) : new Optional(),
   }),
   memberFunction('validate', {
     parameters: `${formatType}, string`,
@@ -67,12 +68,12 @@ export const formatLibrary: readonly Overload[] = [
     run: (format, text) => {
       const problems = format instanceof Opaque ? formats.get(format.key)?.[0] : undefined
       if (problems === undefined) throw new CelError('no such format')
-      const found = problems(textOf(text))
+      const found = problems(textArgument(text))
       return found.length === 0 ? new Optional() : new Optional(CelList.of(found))
     },
     cost: ([format, text]) => {
       const patternLength = format instanceof Opaque ? formats.get(format.key)?.[1] : undefined
-      return patternLength === undefined ? 1 : traversal(1 + sizeOf(text)) * Math.ceil(patternLength / 4)
+      return patternLength === undefined ? 1 : traversal(1 + celSizeOf(text)) * Math.ceil(patternLength / 4)
     },
   }),
 ]

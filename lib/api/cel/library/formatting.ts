@@ -5,10 +5,10 @@
  * Source: cel-go ext/formatting.go.
  */
 import { CelError } from '../errors.ts'
-import { compare, runtimeTypeName } from '../operations.ts'
+import { compareCelValues, runtimeTypeName } from '../operations.ts'
 import { Duration, Timestamp } from '../time.ts'
 import { CelList, CelMap, type CelValue, mapKeyOf, Opaque, Optional, TypeValue, Uint } from '../values.ts'
-import { toText } from './standard.ts'
+import { convertToString } from './standard.ts'
 
 export interface FormatClause {
   readonly letter: string
@@ -107,12 +107,12 @@ function plainText(value: CelValue): string | undefined {
   if (value instanceof Opaque || value instanceof Optional) return undefined
   if (value instanceof CelList) return `[${Array.from(value, nestedText).join(', ')}]`
   if (value instanceof Uint8Array) return Buffer.from(value).toString()
-  if (!(value instanceof CelMap)) return toText(value)
+  if (!(value instanceof CelMap)) return convertToString(value)
   const entries = value
     .keys()
     .map((key) => [nestedText(key), nestedText(value.get(mapKeyOf(key) ?? '') ?? null)] as const)
   return `{${entries
-    .sort(([a], [b]) => compare(a, b))
+    .sort(([a], [b]) => compareCelValues(a, b))
     .map((entry) => entry.join(':'))
     .join(', ')}}`
 }
@@ -120,12 +120,12 @@ function plainText(value: CelValue): string | undefined {
 /** Inside a list or map, a value prints as a literal. */
 function nestedText(value: CelValue): string {
   if (typeof value === 'string') return goQuoted(value)
-  if (value instanceof Uint8Array) return `b${goQuoted(toText(value))}`
-  if (value instanceof Timestamp) return `timestamp("${toText(value)}")`
-  if (value instanceof Duration) return `duration("${toText(value)}")`
+  if (value instanceof Uint8Array) return `b${goQuoted(convertToString(value))}`
+  if (value instanceof Timestamp) return `timestamp("${convertToString(value)}")`
+  if (value instanceof Duration) return `duration("${convertToString(value)}")`
   if (value instanceof TypeValue) return value.name
   if (typeof value === 'number')
-    return Number.isFinite(value) ? fixedText(value, defaultPrecision) : `"${toText(value)}"`
+    return Number.isFinite(value) ? fixedText(value, defaultPrecision) : `"${convertToString(value)}"`
   const text = plainText(value)
   if (text === undefined) throw new CelError(`no formatting function for ${runtimeTypeName(value)}`)
   return text

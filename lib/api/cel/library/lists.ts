@@ -7,32 +7,32 @@ import { CelError, noSuchOverload } from '../errors.ts'
 import { globalFunction, isOfType, memberFunction } from '../function-table.ts'
 import type { CallCost, Overload } from '../function-table.ts'
 import { calculate, compareLoosely, isEqual, isIn, isOrderable, sortedBy } from '../operations.ts'
-import { listCost, sizeOf } from '../runtime-cost.ts'
+import { listCost, celSizeOf } from '../runtime-cost.ts'
 import { Duration } from '../time.ts'
 import { type CelType, isUntyped, parseType } from '../types.ts'
 import { CelList, Uint } from '../values.ts'
 import type { CelValue } from '../values.ts'
-import { contentCost, intOf, listOf } from './arguments.ts'
+import { contentCost, intArgument, listArgument } from './arguments.ts'
 
 /** The cost of a call that builds a list, before that of the items. */
 const allocationCost = 1 + listCost
 
 const scanning: Pick<Overload, 'cost' | 'work'> = {
   cost: ([list]) => contentCost(list),
-  work: ([list]) => sizeOf(list),
+  work: ([list]) => celSizeOf(list),
 }
-const perResultItem: CallCost = (_, result) => allocationCost + (result === undefined ? 0 : sizeOf(result))
+const perResultItem: CallCost = (_, result) => allocationCost + (result === undefined ? 0 : celSizeOf(result))
 
 /** In the worst case, every pair of items is compared. */
 function perPair(passes: number): CallCost {
-  return ([a, b]) => 1 + passes * sizeOf(a) * sizeOf(b)
+  return ([a, b]) => 1 + passes * celSizeOf(a) * celSizeOf(b)
 }
 
 /** The cost of sorting a list, or of finding its distinct items. */
 export function selfComparisonCost(list: CelValue | undefined): number {
   const first = list instanceof CelList ? list.at(0) : undefined
   const factor = typeof first === 'string' || first instanceof Uint8Array ? 2.1 : 2
-  return allocationCost + Math.floor(sizeOf(list) ** 2 * factor)
+  return allocationCost + Math.floor(celSizeOf(list) ** 2 * factor)
 }
 
 /** Kubernetes charges for sorting only if it knows the type of the items beforehand. */
@@ -40,10 +40,10 @@ const sortCost: CallCost = ([list], _, [type]) =>
   type?.kind === 'list' && !isUntyped(type.element) ? selfComparisonCost(list) : 1
 
 const flattenCost: CallCost = ([list, depth = 1n]) =>
-  allocationCost + (typeof depth === 'bigint' && depth > 0n ? Number(depth) * sizeOf(list) : 0)
+  allocationCost + (typeof depth === 'bigint' && depth > 0n ? Number(depth) * celSizeOf(list) : 0)
 
 function orderableItems(value: CelValue | undefined): readonly CelValue[] {
-  const items = [...listOf(value)]
+  const items = [...listArgument(value)]
   if (!items.every(isOrderable)) throw noSuchOverload()
   return items
 }
@@ -128,7 +128,7 @@ const kubernetes: readonly Overload[] = [
     memberFunction('sum', {
       parameters: `list(${kind})`,
       result: kind,
-      run: (list) => sum(listOf(list), zero),
+      run: (list) => sum(listArgument(list), zero),
       ...scanning,
     }),
   ),
@@ -137,13 +137,13 @@ const kubernetes: readonly Overload[] = [
   memberFunction('indexOf', {
     parameters: 'list(A), A',
     result: 'int',
-    run: (list, item) => find(listOf(list), item, false),
+    run: (list, item) => find(listArgument(list), item, false),
     ...scanning,
   }),
   memberFunction('lastIndexOf', {
     parameters: 'list(A), A',
     result: 'int',
-    run: (list, item) => find(listOf(list), item, true),
+    run: (list, item) => find(listArgument(list), item, true),
     ...scanning,
   }),
 ]
@@ -152,35 +152,35 @@ const general: readonly Overload[] = [
   memberFunction('distinct', {
     parameters: 'list(A)',
     result: 'list(A)',
-    run: (list) => distinct(listOf(list)),
+    run: (list) => distinct(listArgument(list)),
     cost: ([list]) => selfComparisonCost(list),
   }),
   memberFunction('flatten', {
     parameters: 'list(A)',
     result: 'list(dyn)',
-    run: (list) => CelList.of(flatten(listOf(list), 1)),
+    run: (list) => CelList.of(flatten(listArgument(list), 1)),
     cost: flattenCost,
   }),
   memberFunction('flatten', {
     parameters: 'list(A), int',
     result: 'list(dyn)',
-    run: (list, depth) => CelList.of(flatten(listOf(list), Number(intOf(depth)))),
+    run: (list, depth) => CelList.of(flatten(listArgument(list), Number(intArgument(depth)))),
     cost: flattenCost,
-    work: ([list]) => sizeOf(list),
+    work: ([list]) => celSizeOf(list),
   }),
   memberFunction('reverse', {
     parameters: 'list(A)',
     result: 'list(A)',
-    run: (list) => CelList.of([...listOf(list)].reverse()),
+    run: (list) => CelList.of([...listArgument(list)].reverse()),
     cost: perResultItem,
-    work: ([list]) => sizeOf(list),
+    work: ([list]) => celSizeOf(list),
   }),
   memberFunction('slice', {
     parameters: 'list(A), int, int',
     result: 'list(A)',
-    run: (list, start, end) => slice(listOf(list), intOf(start), intOf(end)),
+    run: (list, start, end) => slice(listArgument(list), intArgument(start), intArgument(end)),
     cost: perResultItem,
-    work: ([list]) => sizeOf(list),
+    work: ([list]) => celSizeOf(list),
   }),
   // With an overload for each type, the result for an untyped list is untyped too. Kubernetes lacks the last
   // one.
@@ -188,15 +188,15 @@ const general: readonly Overload[] = [
     memberFunction('sort', {
       parameters: `list(${type})`,
       result: `list(${type})`,
-      run: (list) => sorted(listOf(list)),
+      run: (list) => sorted(listArgument(list)),
       cost: sortCost,
-      work: ([list]) => Math.ceil(sizeOf(list) * Math.log2(1 + sizeOf(list))),
+      work: ([list]) => Math.ceil(celSizeOf(list) * Math.log2(1 + celSizeOf(list))),
     }),
   ),
   globalFunction('lists.range', {
     parameters: 'int',
     result: 'list(int)',
-    run: (count) => range(intOf(count)),
+    run: (count) => range(intArgument(count)),
     cost: ([count]) => allocationCost + (typeof count === 'bigint' ? Math.max(0, Number(count)) : 1),
   }),
 ]
@@ -205,19 +205,19 @@ const sets: readonly Overload[] = [
   globalFunction('sets.contains', {
     parameters: 'list(A), list(A)',
     result: 'bool',
-    run: (whole, part) => isSubset(listOf(part), listOf(whole)),
+    run: (whole, part) => isSubset(listArgument(part), listArgument(whole)),
     cost: perPair(1),
   }),
   globalFunction('sets.equivalent', {
     parameters: 'list(A), list(A)',
     result: 'bool',
-    run: (a, b) => isSubset(listOf(a), listOf(b)) && isSubset(listOf(b), listOf(a)),
+    run: (a, b) => isSubset(listArgument(a), listArgument(b)) && isSubset(listArgument(b), listArgument(a)),
     cost: perPair(2),
   }),
   globalFunction('sets.intersects', {
     parameters: 'list(A), list(A)',
     result: 'bool',
-    run: (a, b) => [...listOf(a)].some((item) => isIn(item, listOf(b))),
+    run: (a, b) => [...listArgument(a)].some((item) => isIn(item, listArgument(b))),
     cost: perPair(1),
   }),
 ]

@@ -14,10 +14,10 @@ import {
 import { CelError } from '../errors.ts'
 import { globalFunction, memberFunction } from '../function-table.ts'
 import type { CallCost, Overload } from '../function-table.ts'
-import { sizeOf, traversal } from '../runtime-cost.ts'
+import { celSizeOf, traversal } from '../runtime-cost.ts'
 import { CelList, CelMap, Opaque } from '../values.ts'
 import type { CelValue } from '../values.ts'
-import { contentOf, succeeds, textOf, traversalCost } from './arguments.ts'
+import { contentOf, succeeds, textArgument, traversalCost } from './arguments.ts'
 import { checkRequestUrl, parseUrlParts, queryValues, splitHost, type UrlParts } from './request-url.ts'
 
 class Ip {
@@ -106,19 +106,19 @@ const ips: readonly Overload[] = [
   globalFunction('ip', {
     parameters: 'string',
     result: ipType,
-    run: (text) => ipValue(parseIp(textOf(text))),
+    run: (text) => ipValue(parseIp(textArgument(text))),
     cost: traversalCost(),
   }),
   globalFunction('isIP', {
     parameters: 'string',
     result: 'bool',
-    run: (text) => succeeds(() => parseIp(textOf(text))),
+    run: (text) => succeeds(() => parseIp(textArgument(text))),
     cost: traversalCost(),
   }),
   globalFunction('ip.isCanonical', {
     parameters: 'string',
     result: 'bool',
-    run: (text) => formatIpAddress(parseIp(textOf(text))) === text,
+    run: (text) => formatIpAddress(parseIp(textArgument(text))) === text,
     cost: traversalCost(2),
   }),
   memberFunction('family', {
@@ -141,21 +141,21 @@ function masked({ block }: Cidr): Cidr {
 
 /** Comparing the prefixes, and parsing the argument if it is declared as a string. */
 const containsIpCost: CallCost = ([range, other], _, [, otherType]) =>
-  traversal(2 * sizeOf(range)) + (otherType?.kind === 'string' ? traversal(sizeOf(other)) : 0)
+  traversal(2 * celSizeOf(range)) + (otherType?.kind === 'string' ? traversal(celSizeOf(other)) : 0)
 const containsCidrCost: CallCost = (args, result, types) =>
-  containsIpCost(args, result, types) + traversal(sizeOf(args[0])) + 1
+  containsIpCost(args, result, types) + traversal(celSizeOf(args[0])) + 1
 
 const cidrs: readonly Overload[] = [
   globalFunction('cidr', {
     parameters: 'string',
     result: cidrType,
-    run: (text) => cidrValue(parseCidr(textOf(text))),
+    run: (text) => cidrValue(parseCidr(textArgument(text))),
     cost: traversalCost(),
   }),
   globalFunction('isCIDR', {
     parameters: 'string',
     result: 'bool',
-    run: (text) => succeeds(() => parseCidr(textOf(text))),
+    run: (text) => succeeds(() => parseCidr(textArgument(text))),
     cost: traversalCost(),
   }),
   memberFunction('containsIP', {
@@ -167,7 +167,7 @@ const cidrs: readonly Overload[] = [
   memberFunction('containsIP', {
     parameters: `${cidrType}, string`,
     result: 'bool',
-    run: (range, address) => isInBlock(rangeOf(range).block, parseIp(textOf(address))),
+    run: (range, address) => isInBlock(rangeOf(range).block, parseIp(textArgument(address))),
     cost: containsIpCost,
   }),
   memberFunction('containsCIDR', {
@@ -179,7 +179,7 @@ const cidrs: readonly Overload[] = [
   memberFunction('containsCIDR', {
     parameters: `${cidrType}, string`,
     result: 'bool',
-    run: (outer, inner) => containsCidr(rangeOf(outer), parseCidr(textOf(inner))),
+    run: (outer, inner) => containsCidr(rangeOf(outer), parseCidr(textArgument(inner))),
     cost: containsCidrCost,
   }),
   memberFunction('ip', {
@@ -232,13 +232,13 @@ const urls: readonly Overload[] = [
   globalFunction('url', {
     parameters: 'string',
     result: urlType,
-    run: (text) => urlValue(textOf(text)),
+    run: (text) => urlValue(textArgument(text)),
     cost: traversalCost(),
   }),
   globalFunction('isURL', {
     parameters: 'string',
     result: 'bool',
-    run: (text) => succeeds(() => checkRequestUrl(textOf(text))),
+    run: (text) => succeeds(() => checkRequestUrl(textArgument(text))),
     work: traversalCost(),
   }),
   ...urlGetters.map(([name, read]) =>

@@ -11,9 +11,9 @@ import { parseQuantity, QuantityError } from '../../meta/quantity.ts'
 import { CelError } from '../errors.ts'
 import { globalFunction, memberFunction } from '../function-table.ts'
 import type { Overload } from '../function-table.ts'
-import { compare } from '../operations.ts'
+import { compareCelValues } from '../operations.ts'
 import { type CelValue, Opaque } from '../values.ts'
-import { comparisons, contentOf, succeeds, textOf, traversalCost } from './arguments.ts'
+import { comparisons, contentOf, succeeds, textArgument, traversalCost } from './arguments.ts'
 
 export const quantityType = 'kubernetes.Quantity'
 
@@ -45,7 +45,7 @@ function valueOf(amount: Amount): Opaque {
 /** @throws CelError */
 export function readQuantity(text: CelValue | undefined): Opaque {
   try {
-    return valueOf(parseAmount(textOf(text)))
+    return valueOf(parseAmount(textArgument(text)))
   } catch (error) {
     if (error instanceof QuantityError) throw new CelError(error.message)
     throw error
@@ -122,7 +122,7 @@ export const quantityLibrary: readonly Overload[] = [
     declare('sign', {
       parameters: quantityType,
       result: 'int',
-      run: (value) => BigInt(compare(amountOf(value).digits, 0n)),
+      run: (value) => BigInt(compareCelValues(amountOf(value).digits, 0n)),
     }),
   ),
   memberFunction('isInteger', {
@@ -157,6 +157,6 @@ export const quantityLibrary: readonly Overload[] = [
     }),
   ]),
   ...comparisons(quantityType, (a, b) =>
-    compare(amountOf(a).digitsAt(nanoExponent), amountOf(b).digitsAt(nanoExponent)),
+    compareCelValues(amountOf(a).digitsAt(nanoExponent), amountOf(b).digitsAt(nanoExponent)),
   ),
 ]

@@ -7,10 +7,10 @@ import { RE2JS, RE2JSException } from 're2js'
 import { CelError } from '../errors.ts'
 import { memberFunction } from '../function-table.ts'
 import type { CallCost, Overload } from '../function-table.ts'
-import { sizeOf, traversal } from '../runtime-cost.ts'
+import { celSizeOf, traversal } from '../runtime-cost.ts'
 import { CelList } from '../values.ts'
 import type { CelValue } from '../values.ts'
-import { intOf, textOf } from './arguments.ts'
+import { intArgument, textArgument } from './arguments.ts'
 
 const patternsMax = 256
 /** A process-wide cache of compiled patterns, oldest first. */
@@ -34,12 +34,12 @@ export function compilePattern(text: string): RE2JS {
 
 /** `text.matches(pattern)`. The match is unanchored. */
 export function matches(text: CelValue | undefined, pattern: CelValue | undefined): boolean {
-  return compilePattern(textOf(pattern)).test(textOf(text))
+  return compilePattern(textArgument(pattern)).test(textArgument(text))
 }
 
 /** Proportional to string length times pattern size, assuming four characters per pattern element. */
 export const regexCost: CallCost = ([text, pattern]) =>
-  traversal(1 + sizeOf(text)) * Math.ceil(sizeOf(pattern) / 4)
+  traversal(1 + celSizeOf(text)) * Math.ceil(celSizeOf(pattern) / 4)
 
 /** As in Go, an empty match does not count directly after another match, or inside a character. */
 function findAll(text: string, pattern: string, max: number): readonly string[] {
@@ -59,19 +59,20 @@ export const regexLibrary: readonly Overload[] = [
   memberFunction('find', {
     parameters: 'string, string',
     result: 'string',
-    run: (text, pattern) => findAll(textOf(text), textOf(pattern), 1)[0] ?? '',
+    run: (text, pattern) => findAll(textArgument(text), textArgument(pattern), 1)[0] ?? '',
     cost: regexCost,
   }),
   memberFunction('findAll', {
     parameters: 'string, string',
     result: 'list(string)',
-    run: (text, pattern) => CelList.of(findAll(textOf(text), textOf(pattern), -1)),
+    run: (text, pattern) => CelList.of(findAll(textArgument(text), textArgument(pattern), -1)),
     cost: regexCost,
   }),
   memberFunction('findAll', {
     parameters: 'string, string, int',
     result: 'list(string)',
-    run: (text, pattern, max) => CelList.of(findAll(textOf(text), textOf(pattern), Number(intOf(max)))),
+    run: (text, pattern, max) =>
+      CelList.of(findAll(textArgument(text), textArgument(pattern), Number(intArgument(max)))),
     cost: regexCost,
   }),
 ]

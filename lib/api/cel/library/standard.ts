@@ -8,12 +8,12 @@ import { CelError, noSuchOverload } from '../errors.ts'
 import { globalFunction, memberFunction } from '../function-table.ts'
 import type { CallCost, Overload } from '../function-table.ts'
 import { checkedDuration, checkedInt, checkedTimestamp, checkedUint, runtimeTypeName } from '../operations.ts'
-import { codePointCount, sizeOf, traversal } from '../runtime-cost.ts'
+import { codePointCount, celSizeOf, traversal } from '../runtime-cost.ts'
 import * as time from '../time.ts'
 import { CelList, CelMap, Optional, TypeValue, Uint } from '../values.ts'
 import type { CelValue } from '../values.ts'
 import { matches, regexCost } from './regex.ts'
-import { listOf, textOf, traversalCost } from './arguments.ts'
+import { listArgument, textArgument, traversalCost } from './arguments.ts'
 
 function size(value: CelValue | undefined): bigint {
   if (typeof value === 'string') return BigInt(codePointCount(value))
@@ -37,7 +37,7 @@ function toInt(value: CelValue | undefined): bigint {
     if (!(Math.abs(value) < 2 ** 63)) throw new CelError('integer overflow')
     return checkedInt(BigInt(Math.trunc(value)))
   }
-  const text = textOf(value)
+  const text = textArgument(value)
   if (!/^[+-]?\d+$/.test(text)) throw parseFailure('ParseInt', text)
   return checkedInt(BigInt(text.replace('+', '')))
 }
@@ -61,7 +61,7 @@ function toDouble(value: CelValue | undefined): number {
   if (typeof value === 'number') return value
   if (typeof value === 'bigint') return Number(value)
   if (value instanceof Uint) return Number(value.value)
-  return parseDouble(textOf(value))
+  return parseDouble(textArgument(value))
 }
 
 /** Go's ParseFloat, which allows an underscore between digits. */
@@ -93,14 +93,14 @@ function doubleText(value: number): string {
 }
 
 /** `string(x)`. */
-export function toText(value: CelValue | undefined): string {
+export function convertToString(value: CelValue | undefined): string {
   if (typeof value === 'number') return doubleText(value)
   if (typeof value === 'bigint' || typeof value === 'boolean') return String(value)
   if (value instanceof Uint) return String(value.value)
   if (value instanceof time.Timestamp) return time.formatTimestamp(value)
   if (value instanceof time.Duration) return time.formatDuration(value)
   if (value instanceof TypeValue) return value.name
-  if (!(value instanceof Uint8Array)) return textOf(value)
+  if (!(value instanceof Uint8Array)) return textArgument(value)
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(value)
   } catch (error) {
@@ -111,7 +111,7 @@ export function toText(value: CelValue | undefined): string {
 
 function toBool(value: CelValue | undefined): boolean {
   if (typeof value === 'boolean') return value
-  const text = textOf(value)
+  const text = textArgument(value)
   if (['1', 't', 'T', 'true', 'TRUE', 'True'].includes(text)) return true
   if (['0', 'f', 'F', 'false', 'FALSE', 'False'].includes(text)) return false
   throw parseFailure('ParseBool', text)
@@ -120,7 +120,7 @@ function toBool(value: CelValue | undefined): boolean {
 function toTimestamp(value: CelValue | undefined): time.Timestamp {
   if (value instanceof time.Timestamp) return value
   if (typeof value === 'bigint') return checkedTimestamp(value * 1_000_000_000n)
-  const parsed = time.parseTimestamp(textOf(value))
+  const parsed = time.parseTimestamp(textArgument(value))
   if (parsed === undefined) throw new CelError(`invalid timestamp ${JSON.stringify(value)}`)
   return checkedTimestamp(parsed.nanos, parsed.offsetMinutes)
 }
@@ -129,7 +129,7 @@ function toDuration(value: CelValue | undefined): time.Duration {
   if (value instanceof time.Duration) return value
   if (typeof value === 'bigint')
     throw new CelError("type conversion error from 'int' to 'google.protobuf.Duration'")
-  const parsed = time.parseDuration(textOf(value))
+  const parsed = time.parseCelDuration(textArgument(value))
   if (parsed === undefined) throw new CelError(`time: invalid duration ${JSON.stringify(value)}`)
   return checkedDuration(parsed.nanos)
 }
@@ -145,7 +145,7 @@ interface Conversion {
  * known.
  */
 function recodingCost(from: string): CallCost {
-  return ([value], _, [type]) => (type?.kind === from ? traversal(sizeOf(value)) : 1)
+  return ([value], _, [type]) => (type?.kind === from ? traversal(celSizeOf(value)) : 1)
 }
 
 const conversions: readonly (readonly [string, string, Conversion])[] = [
@@ -158,7 +158,7 @@ const conversions: readonly (readonly [string, string, Conversion])[] = [
     'string',
     {
       from: ['string', 'bool', 'int', 'uint', 'double', 'bytes', 'timestamp', 'duration', 'type'],
-      run: toText,
+      run: convertToString,
       cost: recodingCost('bytes'),
     },
   ],
@@ -167,7 +167,7 @@ const conversions: readonly (readonly [string, string, Conversion])[] = [
     'bytes',
     {
       from: ['bytes', 'string'],
-      run: (value) => (value instanceof Uint8Array ? value : new TextEncoder().encode(textOf(value))),
+      run: (value) => (value instanceof Uint8Array ? value : new TextEncoder().encode(textArgument(value))),
       cost: recodingCost('string'),
     },
   ],
@@ -179,20 +179,20 @@ const stringTests: readonly Overload[] = [
   memberFunction('startsWith', {
     parameters: 'string, string',
     result: 'bool',
-    run: (text, prefix) => textOf(text).startsWith(textOf(prefix)),
+    run: (text, prefix) => textArgument(text).startsWith(textArgument(prefix)),
     cost: traversalCost(),
   }),
   memberFunction('endsWith', {
     parameters: 'string, string',
     result: 'bool',
-    run: (text, suffix) => textOf(text).endsWith(textOf(suffix)),
+    run: (text, suffix) => textArgument(text).endsWith(textArgument(suffix)),
     cost: traversalCost(),
   }),
   memberFunction('contains', {
     parameters: 'string, string',
     result: 'bool',
-    run: (text, part) => textOf(text).includes(textOf(part)),
-    cost: ([text, part]) => traversal(sizeOf(text)) * traversal(sizeOf(part)),
+    run: (text, part) => textArgument(text).includes(textArgument(part)),
+    cost: ([text, part]) => traversal(celSizeOf(text)) * traversal(celSizeOf(part)),
   }),
   memberFunction('matches', { parameters: 'string, string', result: 'bool', run: matches, cost: regexCost }),
   globalFunction('matches', { parameters: 'string, string', result: 'bool', run: matches, work: regexCost }),
@@ -251,7 +251,7 @@ function isZero(value: CelValue | undefined): boolean {
   if (value instanceof time.Duration) return value.nanos === 0n
   if (value instanceof time.Timestamp) return value.nanos === zeroTimestampSeconds * 1_000_000_000n
   if (value instanceof CelList || value instanceof CelMap || value instanceof Uint8Array)
-    return sizeOf(value) === 0
+    return celSizeOf(value) === 0
   return !value && !Number.isNaN(value)
 }
 
@@ -260,7 +260,7 @@ const unwrapping = {
   result: 'list(A)',
   run: (list?: CelValue) =>
     CelList.of(
-      Array.from(listOf(list), (item) => optionalOf(item).value).filter((value) => value !== undefined),
+      Array.from(listArgument(list), (item) => optionalOf(item).value).filter((value) => value !== undefined),
     ),
 }
 
@@ -270,12 +270,12 @@ const optionals: readonly Overload[] = [
   memberFunction('first', {
     parameters: 'list(A)',
     result: 'optional_type(A)',
-    run: (list) => new Optional(listOf(list).at(0)),
+    run: (list) => new Optional(listArgument(list).at(0)),
   }),
   memberFunction('last', {
     parameters: 'list(A)',
     result: 'optional_type(A)',
-    run: (list) => new Optional(listOf(list).at(listOf(list).size - 1)),
+    run: (list) => new Optional(listArgument(list).at(listArgument(list).size - 1)),
   }),
   globalFunction('optional.of', {
     parameters: 'A',

@@ -6,9 +6,9 @@
 import { CelError } from '../errors.ts'
 import { globalFunction, memberFunction } from '../function-table.ts'
 import type { CallCost, Overload } from '../function-table.ts'
-import { sizeOf, traversal } from '../runtime-cost.ts'
+import { celSizeOf, traversal } from '../runtime-cost.ts'
 import { CelList } from '../values.ts'
-import { contentCost, intOf, listOf, textOf, traversalCost } from './arguments.ts'
+import { contentCost, intArgument, listArgument, textArgument, traversalCost } from './arguments.ts'
 import { celQuoted, formatTemplate } from './formatting.ts'
 
 function checkedIndex(index: bigint, max: number): number {
@@ -72,55 +72,55 @@ function split(text: string, separator: string, max: number): readonly string[] 
 }
 
 function join(list: CelList, separator: string): string {
-  return Array.from(list, textOf).join(separator)
+  return Array.from(list, textArgument).join(separator)
 }
 
 const searchCost: CallCost = ([text]) => contentCost(text)
-const joinCost: CallCost = (_, result) => (result === undefined ? 0 : traversal(2 * sizeOf(result)))
+const joinCost: CallCost = (_, result) => (result === undefined ? 0 : traversal(2 * celSizeOf(result)))
 
 const search: readonly Overload[] = [
   memberFunction('charAt', {
     parameters: 'string, int',
     result: 'string',
     run: (text, index) => {
-      const runes = Array.from(textOf(text))
-      return runes[checkedIndex(intOf(index), runes.length)] ?? ''
+      const runes = Array.from(textArgument(text))
+      return runes[checkedIndex(intArgument(index), runes.length)] ?? ''
     },
   }),
   memberFunction('indexOf', {
     parameters: 'string, string',
     result: 'int',
-    run: (text, part) => indexOf(textOf(text), textOf(part), 0n),
+    run: (text, part) => indexOf(textArgument(text), textArgument(part), 0n),
     cost: searchCost,
   }),
   memberFunction('indexOf', {
     parameters: 'string, string, int',
     result: 'int',
-    run: (text, part, offset) => indexOf(textOf(text), textOf(part), intOf(offset)),
+    run: (text, part, offset) => indexOf(textArgument(text), textArgument(part), intArgument(offset)),
     cost: searchCost,
   }),
   memberFunction('lastIndexOf', {
     parameters: 'string, string',
     result: 'int',
-    run: (text, part) => lastIndexOf(textOf(text), textOf(part)),
+    run: (text, part) => lastIndexOf(textArgument(text), textArgument(part)),
     cost: searchCost,
   }),
   memberFunction('lastIndexOf', {
     parameters: 'string, string, int',
     result: 'int',
-    run: (text, part, offset) => lastIndexOf(textOf(text), textOf(part), intOf(offset)),
+    run: (text, part, offset) => lastIndexOf(textArgument(text), textArgument(part), intArgument(offset)),
     cost: searchCost,
   }),
   memberFunction('substring', {
     parameters: 'string, int',
     result: 'string',
-    run: (text, start) => substring(textOf(text), intOf(start)),
+    run: (text, start) => substring(textArgument(text), intArgument(start)),
     cost: traversalCost(),
   }),
   memberFunction('substring', {
     parameters: 'string, int, int',
     result: 'string',
-    run: (text, start, end) => substring(textOf(text), intOf(start), intOf(end)),
+    run: (text, start, end) => substring(textArgument(text), intArgument(start), intArgument(end)),
     cost: traversalCost(),
   }),
 ]
@@ -132,38 +132,39 @@ const change: readonly Overload[] = [
   memberFunction('lowerAscii', {
     parameters: 'string',
     result: 'string',
-    run: (text) => textOf(text).replace(/[A-Z]/g, (char) => char.toLowerCase()),
+    run: (text) => textArgument(text).replace(/[A-Z]/g, (char) => char.toLowerCase()),
     cost: traversalCost(),
   }),
   memberFunction('upperAscii', {
     parameters: 'string',
     result: 'string',
-    run: (text) => textOf(text).replace(/[a-z]/g, (char) => char.toUpperCase()),
+    run: (text) => textArgument(text).replace(/[a-z]/g, (char) => char.toUpperCase()),
     cost: traversalCost(),
   }),
   memberFunction('trim', {
     parameters: 'string',
     result: 'string',
-    run: (text) => textOf(text).replace(outerSpace, ''),
+    run: (text) => textArgument(text).replace(outerSpace, ''),
     cost: traversalCost(),
   }),
   memberFunction('reverse', {
     parameters: 'string',
     result: 'string',
-    run: (text) => Array.from(textOf(text)).reverse().join(''),
+    run: (text) => Array.from(textArgument(text)).reverse().join(''),
     isLegacy: true,
     cost: traversalCost(),
   }),
   memberFunction('replace', {
     parameters: 'string, string, string',
     result: 'string',
-    run: (text, from, to) => replace(textOf(text), textOf(from), textOf(to), -1),
+    run: (text, from, to) => replace(textArgument(text), textArgument(from), textArgument(to), -1),
     cost: traversalCost(2),
   }),
   memberFunction('replace', {
     parameters: 'string, string, string, int',
     result: 'string',
-    run: (text, from, to, max) => replace(textOf(text), textOf(from), textOf(to), Number(intOf(max))),
+    run: (text, from, to, max) =>
+      replace(textArgument(text), textArgument(from), textArgument(to), Number(intArgument(max))),
     cost: traversalCost(2),
   }),
 ]
@@ -172,7 +173,7 @@ export const stringLibrary: readonly Overload[] = [
   globalFunction('jsonpatch.escapeKey', {
     parameters: 'string',
     result: 'string',
-    run: (key) => textOf(key).replaceAll('~', '~0').replaceAll('/', '~1'),
+    run: (key) => textArgument(key).replaceAll('~', '~0').replaceAll('/', '~1'),
     cost: traversalCost(),
   }),
   ...search,
@@ -180,40 +181,41 @@ export const stringLibrary: readonly Overload[] = [
   memberFunction('split', {
     parameters: 'string, string',
     result: 'list(string)',
-    run: (text, separator) => CelList.of(split(textOf(text), textOf(separator), -1)),
+    run: (text, separator) => CelList.of(split(textArgument(text), textArgument(separator), -1)),
     cost: traversalCost(2),
   }),
   memberFunction('split', {
     parameters: 'string, string, int',
     result: 'list(string)',
-    run: (text, separator, max) => CelList.of(split(textOf(text), textOf(separator), Number(intOf(max)))),
+    run: (text, separator, max) =>
+      CelList.of(split(textArgument(text), textArgument(separator), Number(intArgument(max)))),
     cost: traversalCost(2),
   }),
   memberFunction('join', {
     parameters: 'list(string)',
     result: 'string',
-    run: (list) => join(listOf(list), ''),
+    run: (list) => join(listArgument(list), ''),
     cost: joinCost,
     work: traversalCost(),
   }),
   memberFunction('join', {
     parameters: 'list(string), string',
     result: 'string',
-    run: (list, separator) => join(listOf(list), textOf(separator)),
+    run: (list, separator) => join(listArgument(list), textArgument(separator)),
     cost: joinCost,
     work: traversalCost(),
   }),
   memberFunction('format', {
     parameters: 'string, list(dyn)',
     result: 'string',
-    run: (template, args) => formatTemplate(textOf(template), listOf(args)),
+    run: (template, args) => formatTemplate(textArgument(template), listArgument(args)),
     cost: traversalCost(),
     work: ([, args]) => 10 * contentCost(args),
   }),
   globalFunction('strings.quote', {
     parameters: 'string',
     result: 'string',
-    run: (text) => celQuoted(textOf(text)),
+    run: (text) => celQuoted(textArgument(text)),
     cost: traversalCost(),
   }),
 ]

@@ -20,10 +20,10 @@ import {
 import type { Quantity } from '../../meta/quantity.ts'
 import type { Named } from '../../persisted.ts'
 import type { Container, Pod, ResourceQuota, ResourceQuotaStatus } from '../../types.ts'
-import { addResources, parseResources } from '../pod-resources.ts'
+import { addResources, parseResourceAmounts } from '../pod-resources.ts'
 import type { Resources } from '../pod-resources.ts'
 import { isInScopes } from './scopes.ts'
-import { computeUsage, quotaUsage, subjectOf } from './usage.ts'
+import { computeUsage, quotaUsage, quotaSubjectOf } from './usage.ts'
 import type { QuotaSubject } from './usage.ts'
 
 export interface QuotaObject {
@@ -41,7 +41,7 @@ function textsOf(resources: Resources): Record<string, string> {
 export function quotaSubjects(quota: ResourceQuota): readonly QuotaSubject[] {
   const subjects = new Map<string, QuotaSubject>()
   for (const name of Object.keys(quota.spec?.hard ?? {})) {
-    const subject = subjectOf(name)
+    const subject = quotaSubjectOf(name)
     if (subject !== undefined) subjects.set(`${subject.resource}.${subject.group}`, subject)
   }
   return [...subjects.values()]
@@ -57,7 +57,7 @@ export function measureQuota(
   nowMs: number,
 ): ResourceQuotaStatus {
   const hard = quota.spec?.hard ?? {}
-  const names = Object.keys(hard).filter((name) => subjectOf(name) !== undefined)
+  const names = Object.keys(hard).filter((name) => quotaSubjectOf(name) !== undefined)
   let used: Resources = new Map(names.map((name) => [name, zeroQuantity]))
   for (const { subject, object } of objects) {
     if (!isInScopes(quota.spec, subject, object)) continue
@@ -67,7 +67,7 @@ export function measureQuota(
   return { hard, used: textsOf(used) }
 }
 
-export interface Charge extends QuotaObject {
+export interface QuotaCharge extends QuotaObject {
   /** The object before an update. Only the increase is charged. */
   readonly oldObject?: KubeObject | undefined
   readonly nowMs: number
@@ -84,7 +84,10 @@ const mandatoryResources = new Set(
 )
 
 function missingNames({ resources }: Container, wanted: readonly string[]): readonly string[] {
-  const specified = computeUsage(parseResources(resources?.requests), parseResources(resources?.limits))
+  const specified = computeUsage(
+    parseResourceAmounts(resources?.requests),
+    parseResourceAmounts(resources?.limits),
+  )
   return wanted.filter((name) => !specified.has(name))
 }
 
@@ -92,8 +95,8 @@ function missingNames({ resources }: Container, wanted: readonly string[]): read
 function unspecifiedText({ spec }: Pod, names: readonly string[]): string {
   const wanted = names.filter((name) => mandatoryResources.has(name))
   const podLevel = computeUsage(
-    parseResources(spec?.resources?.requests),
-    parseResources(spec?.resources?.limits),
+    parseResourceAmounts(spec?.resources?.requests),
+    parseResourceAmounts(spec?.resources?.limits),
   )
   const containers = new Map<string, string[]>()
   for (const container of [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])]) {
@@ -112,7 +115,7 @@ function amountOf(amounts: Amounts | undefined, name: string): Quantity {
 }
 
 /** The increase in usage caused by a write. Resources that do not increase are omitted. */
-function addedUsage({ subject, object, oldObject, nowMs }: Charge): Resources {
+function addedUsage({ subject, object, oldObject, nowMs }: QuotaCharge): Resources {
   const before: Resources = oldObject === undefined ? new Map() : quotaUsage(subject, oldObject, nowMs)
   const added = Array.from(
     quotaUsage(subject, object, nowMs),
@@ -140,12 +143,12 @@ function exceededText(
  * Charges a write against a quota. The result is no change, a rejection, or a new quota status. The caller
  * must store that status with a compare-and-swap before it writes the object.
  */
-export function chargeQuota(quota: Named<ResourceQuota>, charge: Charge): ChargeResult {
+export function chargeQuota(quota: Named<ResourceQuota>, charge: QuotaCharge): ChargeResult {
   const { subject, object } = charge
   const { hard = {}, used = {} } = quota.status ?? {}
   const names = Object.keys(hard)
     .filter((name) => {
-      const counted = subjectOf(name)
+      const counted = quotaSubjectOf(name)
       return counted?.group === subject.group && counted.resource === subject.resource
     })
     .sort()

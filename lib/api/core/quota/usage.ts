@@ -161,7 +161,7 @@ function isPodName(name: string): boolean {
 }
 
 /** Maps a quota resource name to the kind that consumes it, if any. */
-export function subjectOf(name: string): QuotaSubject | undefined {
+export function quotaSubjectOf(name: string): QuotaSubject | undefined {
   const counted = /^count\/([^.]+)(?:\.(.+))?$/.exec(name)
   if (counted !== null) return { group: counted[2] ?? '', resource: counted[1] ?? '' }
   if (namedKinds.has(name)) return { group: '', resource: name }

@@ -6,7 +6,7 @@ import { parseFieldSet, formatFieldSet, isEmptySet, intersectSets } from '../fie
 import { deepClone, deepEqual, trusted } from '../json.ts'
 import { managersOf, updateManagedFields, updateManagersMax } from '../managed-fields.ts'
 import { definitionArbitrary } from '../../testing/schema-arbitrary.ts'
-import { definitionOf } from '../schema.ts'
+import { schemaDefinitionOf } from '../schema.ts'
 import { ApiError } from '../status.ts'
 import { ambiguities, mergeValues, typedRoot } from '../typed-value.ts'
 import { applyServerSide } from './apply.ts'
@@ -379,7 +379,7 @@ function isAmbiguous(run: () => unknown): boolean {
 for (const name of ['apps.v1.Deployment', 'core.v1.Service', 'core.v1.Pod']) {
   const full = `io.k8s.api.${name}`
   void t.test(`applying any valid ${name} is complete and idempotent`, (t) => {
-    const any = definitionArbitrary(definitionOf(full)).map((fields) =>
+    const any = definitionArbitrary(schemaDefinitionOf(full)).map((fields) =>
       trusted<KubeObject>({
         ...fields,
         apiVersion: 'v1',

@@ -7,7 +7,7 @@
  *
  * Source: structured-merge-diff merge/update.go (Apply, prune); apimachinery pkg/util/managedfields.
  */
-import type { Schema } from '../../apiextensions/json-schema.ts'
+import type { CrdSchema } from '../../apiextensions/json-schema.ts'
 import type { KubeObject } from '../../kind.ts'
 import { decodeFields } from '../field-decoding.ts'
 import type { FieldSet } from '../field-set.ts'
@@ -17,7 +17,7 @@ import {
   formatPath,
   intersectSets,
   isEmptySet,
-  pathsOf,
+  fieldSetPaths,
   setOfPaths,
   subtractSets,
   unionSets,
@@ -26,7 +26,7 @@ import { inGoForm } from '../go-form.ts'
 import { parseJsonText, stringifyJson } from '../json-text.ts'
 import { deepClone, deepEqual, trusted, withFields } from '../json.ts'
 import { annotationsMaxBytes } from '../labels.ts'
-import type { Manager, Writer } from '../managed-fields.ts'
+import type { ManagerEntry, FieldWriter } from '../managed-fields.ts'
 import {
   isSameManager,
   managersOf,
@@ -34,14 +34,21 @@ import {
   withManagers,
   withoutUnmanaged,
 } from '../managed-fields.ts'
-import { definitionOf, findDefinition, objectMetaName } from '../schema.ts'
+import { schemaDefinitionOf, findDefinition, objectMetaName } from '../schema.ts'
 import { applyConflict, badRequest } from '../status.ts'
-import { formatTime } from '../time.ts'
+import { formatApiTime } from '../time.ts'
 import type { Typed } from '../typed-value.ts'
-import { ambiguities, compareValues, fieldsOf, mergeValues, removeFields, typedRoot } from '../typed-value.ts'
+import {
+  ambiguities,
+  compareValues,
+  fieldSetOf,
+  mergeValues,
+  removeFields,
+  typedRoot,
+} from '../typed-value.ts'
 import type { StatusCause } from '../../types.ts'
 
-export interface ApplyOptions extends Writer {
+export interface ApplyOptions extends FieldWriter {
   /** Undefined if the apply creates the object. */
   readonly live: KubeObject | undefined
   /** The decoded apply configuration. */
@@ -49,7 +56,7 @@ export interface ApplyOptions extends Writer {
   /** The kind's definition; undefined for custom resources. */
   readonly definition: string | undefined
   /** The schema of a custom resource. */
-  readonly schema?: Schema | undefined
+  readonly schema?: CrdSchema | undefined
   readonly force: boolean
   /** Fields that this endpoint neither merges nor tracks, such as `status` on the main resource. */
   readonly ignoredFields?: readonly string[]
@@ -70,17 +77,17 @@ function withoutIgnored(applied: KubeObject, ignored: readonly string[]): KubeOb
 const identity = setOfPaths([['f:metadata', 'f:name']])
 
 interface Conflict {
-  readonly manager: Manager
+  readonly manager: ManagerEntry
   readonly fields: FieldSet
 }
 
-function findConflicts(others: readonly Manager[], changed: FieldSet): readonly Conflict[] {
+function findConflicts(others: readonly ManagerEntry[], changed: FieldSet): readonly Conflict[] {
   return others
     .map((manager) => ({ manager, fields: intersectSets(manager.fields, changed) }))
     .filter((conflict) => !isEmptySet(conflict.fields))
 }
 
-function describeManager({ manager, operation, subresource, apiVersion }: Manager): string {
+function describeManager({ manager, operation, subresource, apiVersion }: ManagerEntry): string {
   const through = subresource === '' ? '' : ` with subresource ${JSON.stringify(subresource)}`
   if (operation === 'Apply') return `conflict with ${JSON.stringify(manager)}${through}`
   return `conflict with ${JSON.stringify(manager)}${through} using ${apiVersion}`
@@ -88,7 +95,7 @@ function describeManager({ manager, operation, subresource, apiVersion }: Manage
 
 function causesOf(conflicts: readonly Conflict[]): StatusCause[] {
   return conflicts.flatMap(({ manager, fields }) =>
-    pathsOf(fields).map((path) => ({
+    fieldSetPaths(fields).map((path) => ({
       reason: 'FieldManagerConflict',
       message: describeManager(manager),
       field: formatPath(path),
@@ -103,7 +110,7 @@ function conflictText(conflicts: readonly Conflict[]): string {
     return `${count}: ${causes[0]?.message ?? ''}: ${causes[0]?.field ?? ''}`
   }
   const groups = conflicts.map(({ manager, fields }) => {
-    const lines = pathsOf(fields).map((path) => `- ${formatPath(path)}`)
+    const lines = fieldSetPaths(fields).map((path) => `- ${formatPath(path)}`)
     return `${describeManager(manager).replace(/^conflict/, 'conflicts')}:\n${lines.join('\n')}`
   })
   return `${count}: ${groups.join('\n')}`
@@ -114,7 +121,7 @@ function canonical(merged: unknown, name: string | undefined): KubeObject {
   const definition = findDefinition(name ?? '')
   const copy = trusted<KubeObject>(deepClone(merged))
   if (definition) decodeFields(copy, definition, { previous: merged })
-  else decodeFields(trusted(copy.metadata), definitionOf(objectMetaName))
+  else decodeFields(trusted(copy.metadata), schemaDefinitionOf(objectMetaName))
   return copy
 }
 
@@ -162,7 +169,7 @@ function lastAppliedFields(manager: string, live: KubeObject | undefined, typed:
   const changed = unionSets(unionSets(since.added, since.modified), since.removed)
   // Defaulting can make an atomic list differ from the annotation. It is unmodified if kubectl still owns it.
   const owned = (live ? managersOf(live) : []).find((known) => known.manager === clientSideManager)
-  return subtractSets(fieldsOf(last, typed), subtractSets(changed, owned?.fields ?? emptySet))
+  return subtractSets(fieldSetOf(last, typed), subtractSets(changed, owned?.fields ?? emptySet))
 }
 
 /** Updates the last-applied-configuration annotation if the object has one. */
@@ -181,7 +188,7 @@ function withLastApplied(options: ApplyOptions, next: KubeObject): KubeObject {
 }
 
 /** If an object has no managers, its existing fields are assigned to a placeholder manager. */
-function managersBefore(options: ApplyOptions, live: KubeObject): readonly Manager[] {
+function managersBefore(options: ApplyOptions, live: KubeObject): readonly ManagerEntry[] {
   const named = managersOf(live)
   if (named.length > 0) return named
   const stored = trusted<KubeObject>(inGoForm(live, typedRoot(options.definition, options.schema).type))
@@ -203,7 +210,7 @@ export function applyServerSide(options: ApplyOptions): KubeObject {
   const managers = live === undefined ? [] : managersBefore(options, live)
   const previous = managers.find((known) => isSameManager(known, self))
   const others = managers.filter((known) => !isSameManager(known, self))
-  const appliedFields = fieldsOf(applied, typed)
+  const appliedFields = fieldSetOf(applied, typed)
   const fields = withoutUnmanaged(appliedFields, definition, subresource)
   // Conflict detection includes the zero values that Go would serialize. They are not stored.
   const base = inGoForm(live, typed.type)
@@ -222,6 +229,6 @@ export function applyServerSide(options: ApplyOptions): KubeObject {
   const next = withLastApplied(options, canonical(applyTo(live), definition))
   const isSameSet = previous !== undefined && equalSets(previous.fields, fields)
   if (live !== undefined && isSameSet && conflicts.length === 0 && deepEqual(live, next)) return live
-  const time = isSameSet && isEmptySet(changed) ? previous?.time : formatTime(nowMs)
+  const time = isSameSet && isEmptySet(changed) ? previous?.time : formatApiTime(nowMs)
   return withManagers(next, [...remaining, { ...self, time, fields }])
 }

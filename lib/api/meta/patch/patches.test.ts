@@ -3,14 +3,14 @@ import t from 'tap'
 import { runs } from '../../../platform/testing/runs.ts'
 import { deepClone, deepEqual, deepFreeze, isObject } from '../json.ts'
 import { definitionArbitrary } from '../../testing/schema-arbitrary.ts'
-import { type Definition, definitionOf } from '../schema.ts'
+import { type Definition, schemaDefinitionOf } from '../schema.ts'
 import { ApiError } from '../status.ts'
 import { applyJsonPatch, jsonPatchOperationsMax } from './json-patch.ts'
 import { applyMergePatch, createMergePatch } from './merge-patch.ts'
 import { applyStrategicMergePatch } from './strategic-merge-patch.ts'
 
-const deployment = definitionOf('io.k8s.api.apps.v1.Deployment')
-const podDefinition = definitionOf('io.k8s.api.core.v1.Pod')
+const deployment = schemaDefinitionOf('io.k8s.api.apps.v1.Deployment')
+const podDefinition = schemaDefinitionOf('io.k8s.api.core.v1.Pod')
 
 function codeOf(run: () => unknown): number {
   try {
@@ -313,14 +313,14 @@ function hasRepeatedMergeKey(value: unknown, definition: Definition): boolean {
     const itemType = type.kind === 'list' ? type.item : type
     return (
       itemType.kind === 'struct' &&
-      items.some((item) => hasRepeatedMergeKey(item, definitionOf(itemType.name)))
+      items.some((item) => hasRepeatedMergeKey(item, schemaDefinitionOf(itemType.name)))
     )
   })
 }
 
 for (const name of ['apps.v1.Deployment', 'core.v1.Service', 'core.v1.Node', 'core.v1.Pod']) {
   void t.test(`merging any two ${name} objects is idempotent`, (t) => {
-    const definition = definitionOf(`io.k8s.api.${name}`)
+    const definition = schemaDefinitionOf(`io.k8s.api.${name}`)
     const any = definitionArbitrary(definition)
     const property = fc.property(any, any, (object, patch) => {
       // As in Kubernetes, items that share a merge key are copied into an absent list but merged into a

@@ -10,9 +10,9 @@ import { HpackDecoder, type HeaderField, headerListBytesMax } from './hpack.ts'
 import {
   defaultFrameBytesMax,
   defaultWindowBytes,
-  errorCodes,
+  http2ErrorCodes,
   flags,
-  frameHeaderBytes,
+  http2FrameHeaderBytes,
   frameTypes,
   Http2Error,
   preface,
@@ -141,7 +141,7 @@ export class Http2Connection implements StreamOwner {
     try {
       this.#gather(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength))
       if (this.#transport.bufferedBytes() > unreadBytesMax)
-        throw new Http2Error(errorCodes.enhanceYourCalm, 'the peer is not reading')
+        throw new Http2Error(http2ErrorCodes.enhanceYourCalm, 'the peer is not reading')
     } catch (error) {
       if (!(error instanceof Http2Error)) throw error
       this.#fail(error)
@@ -153,7 +153,7 @@ export class Http2Connection implements StreamOwner {
   }
 
   transportClosed(reason: string): void {
-    this.#close({ code: errorCodes.noError, message: reason, isUnprocessed: false })
+    this.#close({ code: http2ErrorCodes.noError, message: reason, isUnprocessed: false })
   }
 
   /** Sends a PING. Callers treat any received frame as the response. */
@@ -165,7 +165,7 @@ export class Http2Connection implements StreamOwner {
   shutDown(): void {
     if (this.#state !== 'open') return
     this.#state = 'leaving'
-    this.sender.goAway(this.#lastPeerId, errorCodes.noError, '')
+    this.sender.goAway(this.#lastPeerId, http2ErrorCodes.noError, '')
     this.#endIfIdle()
   }
 
@@ -217,7 +217,7 @@ export class Http2Connection implements StreamOwner {
     if (!this.#awaitsPreface) return 0
     const length = Math.min(chunk.length, preface.length)
     if (chunk.toString('latin1', 0, length) !== preface.slice(0, length))
-      throw new Http2Error(errorCodes.protocolError, 'invalid HTTP/2 preface')
+      throw new Http2Error(http2ErrorCodes.protocolError, 'invalid HTTP/2 preface')
     this.#neededBytes = preface.length
     if (length < preface.length) return 0
     this.#awaitsPreface = false
@@ -228,28 +228,28 @@ export class Http2Connection implements StreamOwner {
   #readFrames(chunk: Buffer, start: number): number {
     let at = start
     while (!this.#awaitsPreface && this.#state !== 'closed') {
-      this.#neededBytes = frameHeaderBytes
-      if (chunk.length - at < frameHeaderBytes) return at
+      this.#neededBytes = http2FrameHeaderBytes
+      if (chunk.length - at < http2FrameHeaderBytes) return at
       const length = chunk.readUIntBE(at, 3)
       if (length > defaultFrameBytesMax)
-        throw new Http2Error(errorCodes.frameSizeError, `frame too large: ${length} bytes`)
-      this.#neededBytes = frameHeaderBytes + length
+        throw new Http2Error(http2ErrorCodes.frameSizeError, `frame too large: ${length} bytes`)
+      this.#neededBytes = http2FrameHeaderBytes + length
       if (chunk.length - at < this.#neededBytes) return at
-      const payload = chunk.subarray(at + frameHeaderBytes, at + frameHeaderBytes + length)
+      const payload = chunk.subarray(at + http2FrameHeaderBytes, at + http2FrameHeaderBytes + length)
       this.#frame({
         type: chunk[at + 3] ?? 0,
         flags: chunk[at + 4] ?? 0,
         id: chunk.readUInt32BE(at + 5) & windowBytesMax,
         payload,
       })
-      at += frameHeaderBytes + length
+      at += http2FrameHeaderBytes + length
     }
     return at
   }
 
   #frame(frame: Frame): void {
     if (this.#block !== undefined && frame.type !== frameTypes.continuation)
-      throw new Http2Error(errorCodes.protocolError, 'a header block was interrupted')
+      throw new Http2Error(http2ErrorCodes.protocolError, 'a header block was interrupted')
     switch (frame.type) {
       case frameTypes.data:
         return this.#data(frame)
@@ -270,7 +270,7 @@ export class Http2Connection implements StreamOwner {
       case frameTypes.windowUpdate:
         return this.#windowUpdate(frame)
       case frameTypes.pushPromise:
-        throw new Http2Error(errorCodes.protocolError, 'unexpected PUSH_PROMISE')
+        throw new Http2Error(http2ErrorCodes.protocolError, 'unexpected PUSH_PROMISE')
       default: // PRIORITY and extensions: nothing to do
     }
   }
@@ -285,12 +285,12 @@ export class Http2Connection implements StreamOwner {
     const stream = this.#streamOf(frame.id)
     if (stream === undefined) return
     if (stream.isRemoteEnded) {
-      this.#breakStream(stream, errorCodes.streamClosed, 'DATA after END_STREAM')
+      this.#breakStream(stream, http2ErrorCodes.streamClosed, 'DATA after END_STREAM')
       return
     }
     stream.receiveWindow -= length
     if (stream.receiveWindow < 0)
-      throw new Http2Error(errorCodes.flowControlError, 'more data than the window allows')
+      throw new Http2Error(http2ErrorCodes.flowControlError, 'more data than the window allows')
     const isEnd = (frame.flags & flags.endStream) !== 0
     stream.isRemoteEnded = isEnd
     const bytes = (frame.flags & flags.padded) === 0 ? frame.payload : unpadded(frame.payload)
@@ -312,12 +312,12 @@ export class Http2Connection implements StreamOwner {
   #continuation(frame: Frame): void {
     const block = this.#block
     if (block === undefined || block.id !== frame.id)
-      throw new Http2Error(errorCodes.protocolError, 'unexpected CONTINUATION')
+      throw new Http2Error(http2ErrorCodes.protocolError, 'unexpected CONTINUATION')
     block.pieces.push(frame.payload)
     block.bytes += frame.payload.length
     if (block.bytes > this.#limits.headerBytesMax || block.pieces.length > 64)
       throw new Http2Error(
-        errorCodes.enhanceYourCalm,
+        http2ErrorCodes.enhanceYourCalm,
         `a header block of more than ${this.#limits.headerBytesMax} bytes`,
       )
     if ((frame.flags & flags.endHeaders) === 0) return
@@ -335,7 +335,7 @@ export class Http2Connection implements StreamOwner {
     const stream = this.#streamOf(id)
     if (stream === undefined) return
     if (stream.isRemoteEnded) {
-      this.#breakStream(stream, errorCodes.streamClosed, 'HEADERS after END_STREAM')
+      this.#breakStream(stream, http2ErrorCodes.streamClosed, 'HEADERS after END_STREAM')
       return
     }
     stream.isRemoteEnded = isEnd
@@ -348,14 +348,14 @@ export class Http2Connection implements StreamOwner {
     head: { readonly id: number; readonly fields: readonly string[]; readonly isEnd: boolean },
   ): void {
     const { id, fields, isEnd } = head
-    if (id % 2 === 0) throw new Http2Error(errorCodes.protocolError, `invalid client stream id ${id}`)
+    if (id % 2 === 0) throw new Http2Error(http2ErrorCodes.protocolError, `invalid client stream id ${id}`)
     if (
       this.#state !== 'open' ||
       this.#streams.size >= this.#limits.streamsMax ||
       this.#headBytes >= headBytesMax
     ) {
       this.#lastPeerId = this.#state === 'open' ? id : this.#lastPeerId
-      this.sender.reset(id, errorCodes.refusedStream)
+      this.sender.reset(id, http2ErrorCodes.refusedStream)
       return
     }
     this.#lastPeerId = id
@@ -363,7 +363,7 @@ export class Http2Connection implements StreamOwner {
     stream.headBytes = this.#decoder.listBytes
     this.#headBytes += stream.headBytes
     if (!isRequestHead(fields)) {
-      this.#breakStream(stream, errorCodes.protocolError, 'a malformed request')
+      this.#breakStream(stream, http2ErrorCodes.protocolError, 'a malformed request')
       return
     }
     stream.isRemoteEnded = isEnd
@@ -383,7 +383,7 @@ export class Http2Connection implements StreamOwner {
     if (stream !== undefined) return stream
     const isPast = this.#role.kind === 'server' ? id <= this.#lastPeerId : id < this.#nextId
     if (id === 0 || !(isPast || this.#state !== 'open'))
-      throw new Http2Error(errorCodes.protocolError, `a frame of stream ${id}, which was never opened`)
+      throw new Http2Error(http2ErrorCodes.protocolError, `a frame of stream ${id}, which was never opened`)
     return undefined
   }
 
@@ -397,10 +397,10 @@ export class Http2Connection implements StreamOwner {
     stream.handler.onReset({
       code,
       message: `the stream was reset (HTTP/2 error ${code})`,
-      isUnprocessed: code === errorCodes.refusedStream,
+      isUnprocessed: code === http2ErrorCodes.refusedStream,
     })
     if (this.#rapidResets > rapidResetsMax)
-      throw new Http2Error(errorCodes.enhanceYourCalm, `more than ${rapidResetsMax} streams were reset`)
+      throw new Http2Error(http2ErrorCodes.enhanceYourCalm, `more than ${rapidResetsMax} streams were reset`)
   }
 
   #breakStream(stream: Http2Stream, code: number, message: string): void {
@@ -411,7 +411,8 @@ export class Http2Connection implements StreamOwner {
   #settings(frame: Frame): void {
     if ((frame.flags & flags.ack) !== 0) return
     const { payload } = frame
-    if (payload.length % 6 !== 0) throw new Http2Error(errorCodes.frameSizeError, 'truncated SETTINGS frame')
+    if (payload.length % 6 !== 0)
+      throw new Http2Error(http2ErrorCodes.frameSizeError, 'truncated SETTINGS frame')
     const windowBytes = this.#peerWindowBytes
     for (let at = 0; at < payload.length; at += 6)
       this.#setting(payload.readUInt16BE(at), payload.readUInt32BE(at + 2))
@@ -425,11 +426,11 @@ export class Http2Connection implements StreamOwner {
     else if (id === settings.maxConcurrentStreams) this.#peerStreamsMax = value
     else if (id === settings.maxFrameSize) {
       if (value < defaultFrameBytesMax || value >= 2 ** 24)
-        throw new Http2Error(errorCodes.protocolError, `invalid maximum frame size ${value}`)
+        throw new Http2Error(http2ErrorCodes.protocolError, `invalid maximum frame size ${value}`)
       this.sender.setFrameBytesMax(Math.min(value, frameBytesMaxSent))
     } else if (id === settings.initialWindowSize) {
       if (value > windowBytesMax)
-        throw new Http2Error(errorCodes.flowControlError, `invalid window size ${value}`)
+        throw new Http2Error(http2ErrorCodes.flowControlError, `invalid window size ${value}`)
       this.#peerWindowBytes = value
     }
   }
@@ -443,7 +444,7 @@ export class Http2Connection implements StreamOwner {
     sizeIs(frame, 4)
     const bytes = frame.payload.readUInt32BE(0) & windowBytesMax
     if (frame.id === 0) {
-      if (bytes === 0) throw new Http2Error(errorCodes.protocolError, 'a window update of 0')
+      if (bytes === 0) throw new Http2Error(http2ErrorCodes.protocolError, 'a window update of 0')
       this.sender.addWindow(undefined, bytes)
     } else {
       const stream = this.#streamOf(frame.id)
@@ -454,7 +455,7 @@ export class Http2Connection implements StreamOwner {
   }
 
   #goAway(frame: Frame): void {
-    if (frame.payload.length < 8) throw new Http2Error(errorCodes.frameSizeError, 'a truncated GOAWAY')
+    if (frame.payload.length < 8) throw new Http2Error(http2ErrorCodes.frameSizeError, 'a truncated GOAWAY')
     this.#isPeerLeaving = true
     const lastId = frame.payload.readUInt32BE(0) & windowBytesMax
     const text = frame.payload.toString('utf8', 8)
@@ -463,7 +464,7 @@ export class Http2Connection implements StreamOwner {
         if (stream.id <= lastId) continue
         this.forget(stream)
         const message = `the server sent GOAWAY${text === '' ? '' : `: ${text}`}`
-        stream.handler.onReset({ code: errorCodes.refusedStream, message, isUnprocessed: true })
+        stream.handler.onReset({ code: http2ErrorCodes.refusedStream, message, isUnprocessed: true })
       }
       this.#onRoom()
     }
@@ -485,11 +486,11 @@ export class Http2Connection implements StreamOwner {
     if (stream.isForgotten || this.#state === 'closed') return
     const { takenBytes } = this.sender
     if (takenBytes === this.#takenBytes) {
-      this.#fail(new Http2Error(errorCodes.enhanceYourCalm, 'the peer is not reading'))
+      this.#fail(new Http2Error(http2ErrorCodes.enhanceYourCalm, 'the peer is not reading'))
       return
     }
     this.#takenBytes = takenBytes
-    this.#breakStream(stream, errorCodes.enhanceYourCalm, 'the send queue is full')
+    this.#breakStream(stream, http2ErrorCodes.enhanceYourCalm, 'the send queue is full')
   }
 
   #fail(error: Http2Error): void {
@@ -523,7 +524,7 @@ interface Frame {
 function sizeIs(frame: Frame, bytes: number): void {
   if (frame.payload.length !== bytes)
     throw new Http2Error(
-      errorCodes.frameSizeError,
+      http2ErrorCodes.frameSizeError,
       `a frame of type ${frame.type} with ${frame.payload.length} bytes`,
     )
 }
@@ -531,6 +532,6 @@ function sizeIs(frame: Frame, bytes: number): void {
 function unpadded(payload: Buffer): Buffer {
   const padding = payload[0] ?? 0
   if (payload.length === 0 || padding >= payload.length)
-    throw new Http2Error(errorCodes.protocolError, 'padding exceeds the frame length')
+    throw new Http2Error(http2ErrorCodes.protocolError, 'padding exceeds the frame length')
   return payload.subarray(1, payload.length - padding)
 }

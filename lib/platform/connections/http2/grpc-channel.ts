@@ -10,15 +10,15 @@ import { Http2Connection } from './connection.ts'
 import {
   contentType,
   createPrefixer,
-  decodeText,
-  fieldOf,
+  decodeStatusText,
+  headerFieldOf,
   formatTimeout,
   MessageReader,
   metadataFields,
   metadataOf,
 } from './grpc-message.ts'
 import { type HeaderField, indexedField, literalField } from './hpack.ts'
-import { errorCodes } from './protocol.ts'
+import { http2ErrorCodes } from './protocol.ts'
 import type { ByteTransport } from './sender.ts'
 import type { Http2Stream, StreamHandler, StreamReset } from './stream.ts'
 
@@ -68,8 +68,8 @@ const httpCodes: Readonly<Record<string, number>> = {
 
 /** Maps RST_STREAM codes to gRPC codes (gRPC over HTTP/2, "Errors"). All others are UNAVAILABLE. */
 const resetCodes: Readonly<Record<number, number>> = {
-  [errorCodes.cancel]: grpcCodes.cancelled,
-  [errorCodes.enhanceYourCalm]: grpcCodes.resourceExhausted,
+  [http2ErrorCodes.cancel]: grpcCodes.cancelled,
+  [http2ErrorCodes.enhanceYourCalm]: grpcCodes.resourceExhausted,
 }
 
 class ClientCall implements GrpcClientStream, StreamHandler {
@@ -120,7 +120,7 @@ class ClientCall implements GrpcClientStream, StreamHandler {
   cancel(): void {
     if (this.#isOver) return
     this.#isOver = true
-    this.#stream?.reset(errorCodes.cancel)
+    this.#stream?.reset(http2ErrorCodes.cancel)
     this.#channel.forget(this)
   }
 
@@ -135,13 +135,16 @@ class ClientCall implements GrpcClientStream, StreamHandler {
   }
 
   onFields(fields: readonly string[], isEnd: boolean): void {
-    this.#httpStatus ??= fieldOf(fields, ':status')
+    this.#httpStatus ??= headerFieldOf(fields, ':status')
     if (!isEnd) return
-    const code = fieldOf(fields, 'grpc-status')
+    const code = headerFieldOf(fields, 'grpc-status')
     if (code === undefined) this.#endWithoutStatus()
     else
       this.#finish({
-        status: { code: Number(code), message: decodeText(fieldOf(fields, 'grpc-message') ?? '') },
+        status: {
+          code: Number(code),
+          message: decodeStatusText(headerFieldOf(fields, 'grpc-message') ?? ''),
+        },
         metadata: metadataOf(fields),
         maybeDelivered: true,
       })
@@ -170,7 +173,7 @@ class ClientCall implements GrpcClientStream, StreamHandler {
       })
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error
-      this.#stream?.reset(errorCodes.cancel)
+      this.#stream?.reset(http2ErrorCodes.cancel)
       this.fail(error.code, error.message, true)
     }
   }

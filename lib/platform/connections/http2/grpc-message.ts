@@ -113,7 +113,7 @@ export function encodeText(text: string): string {
 }
 
 /** Reverses `encodeText`. Malformed escapes are left unchanged. */
-export function decodeText(encoded: string): string {
+export function decodeStatusText(encoded: string): string {
   if (!encoded.includes('%')) return encoded
   const bytes: number[] = []
   for (let index = 0; index < encoded.length; index += 1) {
@@ -163,7 +163,7 @@ export function metadataFields(
 }
 
 /** Returns a header field's value, or undefined if it is absent. */
-export function fieldOf(fields: readonly string[], name: string): string | undefined {
+export function headerFieldOf(fields: readonly string[], name: string): string | undefined {
   for (let index = 0; index < fields.length; index += 2) if (fields[index] === name) return fields[index + 1]
   return undefined
 }

@@ -16,7 +16,7 @@ import {
   contentType,
   createPrefixer,
   encodeText,
-  fieldOf,
+  headerFieldOf,
   MessageReader,
   metadataFields,
   metadataOf,
@@ -82,7 +82,7 @@ class ServerCall implements GrpcServerCall, StreamHandler {
   }
 
   get timeoutMs(): number | undefined {
-    const text = fieldOf(this.#fields, 'grpc-timeout')
+    const text = headerFieldOf(this.#fields, 'grpc-timeout')
     return text === undefined ? undefined : parseTimeout(text)
   }
 
@@ -167,7 +167,10 @@ class ServerCall implements GrpcServerCall, StreamHandler {
       this.#take(sole)
       return
     }
-    this.#reader ??= new MessageReader({ messageBytesMax, encoding: fieldOf(this.#fields, 'grpc-encoding') })
+    this.#reader ??= new MessageReader({
+      messageBytesMax,
+      encoding: headerFieldOf(this.#fields, 'grpc-encoding'),
+    })
     this.#reader.read(bytes, (message) => {
       if (!this.#isOver) this.#take(message)
     })
@@ -235,10 +238,10 @@ export function serveHttp2(options: {
     role: {
       kind: 'server',
       accept: (stream, fields, isEnd) => {
-        const path = fieldOf(fields, ':path')
-        const method = fieldOf(fields, ':method')
+        const path = headerFieldOf(fields, ':path')
+        const method = headerFieldOf(fields, ':method')
         if (path === undefined || method === undefined) return refuse(stream, 400, 'bad request\n')
-        if (fieldOf(fields, 'content-type')?.startsWith('application/grpc') !== true) {
+        if (headerFieldOf(fields, 'content-type')?.startsWith('application/grpc') !== true) {
           const exchange = new HttpExchange(stream, fields, context, shutDown)
           exchange.start(isEnd)
           return exchange

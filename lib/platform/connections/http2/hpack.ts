@@ -3,7 +3,7 @@
  * marked for it, and never evicts.
  */
 import { decodeHuffman } from './huffman.ts'
-import { errorCodes, Http2Error } from './protocol.ts'
+import { http2ErrorCodes, Http2Error } from './protocol.ts'
 
 /** `name:value`, entries 1 to 61 (RFC 7541, appendix A). */
 const staticTable: readonly (readonly [name: string, value: string])[] = [
@@ -46,7 +46,7 @@ const defaultTableBytes = 4096
 export const headerListBytesMax = 64 * 1024
 
 function malformed(what: string): Http2Error {
-  return new Http2Error(errorCodes.compressionError, `malformed header block: ${what}`)
+  return new Http2Error(http2ErrorCodes.compressionError, `malformed header block: ${what}`)
 }
 
 /** Reads the header blocks of one direction of one connection, in order. */
@@ -90,7 +90,7 @@ export class HpackDecoder {
       this.#listBytes += entryOverheadBytes + (fields.at(-1)?.length ?? 0) + (fields.at(-2)?.length ?? 0)
       if (this.#listBytes > this.#listBytesMax)
         throw new Http2Error(
-          errorCodes.enhanceYourCalm,
+          http2ErrorCodes.enhanceYourCalm,
           `a header list of more than ${this.#listBytesMax} bytes`,
         )
     }

@@ -2,9 +2,9 @@
 import { type HttpClient, type HttpClientResponse, NetworkError } from '../../network.ts'
 import { PullSource } from '../../async/pull-source.ts'
 import type { Http2Connection } from './connection.ts'
-import { fieldOf, metadataOf } from './grpc-message.ts'
+import { headerFieldOf, metadataOf } from './grpc-message.ts'
 import { type HeaderField, literalField } from './hpack.ts'
-import { errorCodes } from './protocol.ts'
+import { http2ErrorCodes } from './protocol.ts'
 import type { StreamReset } from './stream.ts'
 
 export type HttpCall = Parameters<HttpClient['request']>[0]
@@ -28,7 +28,7 @@ export function sendHttpCall(
       if (!isOpen) return
       isOpen = false
       signal?.removeEventListener('abort', onAbort)
-      if (!stream.isRemoteEnded || !stream.isLocalEnded) stream.reset(errorCodes.cancel)
+      if (!stream.isRemoteEnded || !stream.isLocalEnded) stream.reset(http2ErrorCodes.cancel)
       body.finish(error)
       onEnd()
       if (!hasResponse) reject(error ?? errorOf({ message: 'the stream ended without a response' }))
@@ -44,7 +44,7 @@ export function sendHttpCall(
     const stream = connection.openStream(fieldsOf(url, call, content), content === undefined, {
       onFields: (fields, isEnd) => {
         // Informational responses and trailers are skipped.
-        const status = Number(fieldOf(fields, ':status'))
+        const status = Number(headerFieldOf(fields, ':status'))
         if (status >= 200) {
           hasResponse = true
           resolve({ status, headers: metadataOf(fields), body })

@@ -10,9 +10,9 @@ import {
   type PeerIdentity,
 } from '../../network.ts'
 import { PullSource } from '../../async/pull-source.ts'
-import { fieldOf, metadataOf } from './grpc-message.ts'
+import { headerFieldOf, metadataOf } from './grpc-message.ts'
 import { type HeaderField, literalField } from './hpack.ts'
-import { errorCodes } from './protocol.ts'
+import { http2ErrorCodes } from './protocol.ts'
 import type { Http2Stream, StreamHandler, StreamReset } from './stream.ts'
 
 /** Connection-specific headers, which HTTP/2 forbids (RFC 9113, 8.2.2). */
@@ -53,11 +53,11 @@ export class HttpExchange implements StreamHandler {
     this.#handler = context.http
     this.#onError = context.onError
     this.#body = new PullSource({ onRead: (bytes) => stream.consume(bytes) })
-    const authority = fieldOf(fields, ':authority')
+    const authority = headerFieldOf(fields, ':authority')
     const metadata = metadataOf(fields)
     this.#request = {
-      method: fieldOf(fields, ':method') ?? 'GET',
-      url: fieldOf(fields, ':path') ?? '/',
+      method: headerFieldOf(fields, ':method') ?? 'GET',
+      url: headerFieldOf(fields, ':path') ?? '/',
       headers: authority === undefined ? metadata : extend({ host: authority }, metadata),
       repeated: repeatedOf(fields, metadata),
       body: this.#body,
@@ -72,7 +72,7 @@ export class HttpExchange implements StreamHandler {
     if (isEnd) this.#body.finish()
     this.#respond().catch((error: unknown) => {
       this.#onError(error)
-      this.#stream.reset(errorCodes.internalError)
+      this.#stream.reset(http2ErrorCodes.internalError)
     })
   }
 

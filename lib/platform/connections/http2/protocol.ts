@@ -24,7 +24,7 @@ export const settings = {
   maxHeaderListSize: 6,
 } as const
 
-export const errorCodes = {
+export const http2ErrorCodes = {
   noError: 0,
   protocolError: 1,
   internalError: 2,
@@ -39,7 +39,7 @@ export const errorCodes = {
 
 /** The client connection preface. */
 export const preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'
-export const frameHeaderBytes = 9
+export const http2FrameHeaderBytes = 9
 /** The defaults of SETTINGS_MAX_FRAME_SIZE and SETTINGS_INITIAL_WINDOW_SIZE. */
 export const defaultFrameBytesMax = 16_384
 export const defaultWindowBytes = 65_535

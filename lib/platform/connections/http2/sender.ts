@@ -7,9 +7,9 @@ import { FrameOutput } from './output.ts'
 import {
   defaultFrameBytesMax,
   defaultWindowBytes,
-  errorCodes,
+  http2ErrorCodes,
   flags,
-  frameHeaderBytes,
+  http2FrameHeaderBytes,
   frameTypes,
   Http2Error,
   windowBytesMax,
@@ -44,7 +44,7 @@ function writeFrameHeader(
   buffer[at + 3] = frame.type
   buffer[at + 4] = frame.flags
   buffer.writeUInt32BE(frame.id, at + 5)
-  return at + frameHeaderBytes
+  return at + http2FrameHeaderBytes
 }
 
 export class Http2Sender {
@@ -144,7 +144,7 @@ export class Http2Sender {
   ended(stream: Http2Stream): void {
     stream.isLocalEnded = true
     if (!stream.isRemoteEnded && !this.#isServer) return
-    if (!stream.isRemoteEnded) this.reset(stream.id, errorCodes.noError)
+    if (!stream.isRemoteEnded) this.reset(stream.id, http2ErrorCodes.noError)
     stream.owner.forget(stream)
   }
 
@@ -189,7 +189,7 @@ export class Http2Sender {
     if (stream === undefined) this.#window += bytes
     else stream.sendWindow += bytes
     if ((stream === undefined ? this.#window : stream.sendWindow) > windowBytesMax)
-      throw new Http2Error(errorCodes.flowControlError, 'a window above 2^31-1')
+      throw new Http2Error(http2ErrorCodes.flowControlError, 'a window above 2^31-1')
     if (stream === undefined) return
     if (stream.sendWindow > 0) this.#schedule(stream)
     else this.#ready.delete(stream)
@@ -234,7 +234,7 @@ export class Http2Sender {
   }
 
   #frame(frame: { length: number; type: number; flags: number; id: number }): number {
-    const at = this.#output.take(frameHeaderBytes + frame.length)
+    const at = this.#output.take(http2FrameHeaderBytes + frame.length)
     return writeFrameHeader(this.#output.buffer, at, frame)
   }
 

@@ -26,7 +26,7 @@ export interface FieldKind<Out, In = Out> {
   readonly isPackable: boolean
 }
 
-export interface Field<Out, In = Out> {
+export interface ProtobufField<Out, In = Out> {
   readonly number: number
   /** The JSON name, if it is not the field name in snake_case. */
   readonly jsonName: string | undefined
@@ -42,7 +42,7 @@ function field<Out, In>(
   number: number,
   kind: FieldKind<Out, In>,
   jsonName: string | undefined,
-): Field<Out, In> {
+): ProtobufField<Out, In> {
   return { number, jsonName, kind: erased(kind), isRepeated: false }
 }
 
@@ -51,8 +51,8 @@ function erased<Out, In>(kind: FieldKind<Out, In>): FieldKind<unknown, never> {
 }
 
 export function repeated<Out, In>(
-  one: Field<Out, In>,
-): Field<readonly Exclude<Out, undefined>[], readonly In[]> {
+  one: ProtobufField<Out, In>,
+): ProtobufField<readonly Exclude<Out, undefined>[], readonly In[]> {
   return { number: one.number, jsonName: one.jsonName, kind: one.kind, isRepeated: true }
 }
 
@@ -187,42 +187,46 @@ export function enumKind<const Names extends readonly [string, ...string[]]>(
 }
 
 /** bytes */
-export const bytes = (number: number, jsonName?: string): Field<Uint8Array> =>
+export const bytes = (number: number, jsonName?: string): ProtobufField<Uint8Array> =>
   field(number, bytesKind, jsonName)
 /** string */
-export const text = (number: number, jsonName?: string): Field<string> => field(number, textKind, jsonName)
+export const text = (number: number, jsonName?: string): ProtobufField<string> =>
+  field(number, textKind, jsonName)
 /** bool */
-export const flag = (number: number, jsonName?: string): Field<boolean> => field(number, flagKind, jsonName)
+export const flag = (number: number, jsonName?: string): ProtobufField<boolean> =>
+  field(number, flagKind, jsonName)
 /** int64 below 2^53 */
-export const int = (number: number, jsonName?: string): Field<number> => field(number, intKind, jsonName)
+export const int = (number: number, jsonName?: string): ProtobufField<number> =>
+  field(number, intKind, jsonName)
 /** uint64 below 2^53 */
-export const uint = (number: number, jsonName?: string): Field<number> => field(number, uintKind, jsonName)
+export const uint = (number: number, jsonName?: string): ProtobufField<number> =>
+  field(number, uintKind, jsonName)
 /** uint32 */
-export const uint32 = (number: number, jsonName?: string): Field<number> =>
+export const uint32 = (number: number, jsonName?: string): ProtobufField<number> =>
   field(number, uint32Kind, jsonName)
 /** full-range int64, as hex digits */
-export const signedId = (number: number, jsonName?: string): Field<string> =>
+export const signedId = (number: number, jsonName?: string): ProtobufField<string> =>
   field(number, signedIdKind, jsonName)
 /** full-range uint64, as hex digits */
-export const unsignedId = (number: number, jsonName?: string): Field<string> =>
+export const unsignedId = (number: number, jsonName?: string): ProtobufField<string> =>
   field(number, unsignedIdKind, jsonName)
 /** An enum. */
 export function choice<Name extends string>(
   number: number,
   kind: EnumKind<Name>,
   jsonName?: string,
-): Field<Name | 'UNKNOWN'> {
+): ProtobufField<Name | 'UNKNOWN'> {
   return field(number, kind, jsonName)
 }
 
 /** Defines a field with a custom kind, such as a nested message. */
-export const fieldOf = field
+export const customField = field
 
 /** An enum with explicit numbers, which may have gaps. */
 export function enumField<Name extends string>(
   number: number,
   values: Readonly<Record<Name, number>>,
-): Field<Name | 'UNKNOWN'> {
+): ProtobufField<Name | 'UNKNOWN'> {
   const names: [Name | 'UNKNOWN', ...Name[]] = ['UNKNOWN']
   for (const name in values) names[values[name]] = name
   return choice(number, enumKind(names))

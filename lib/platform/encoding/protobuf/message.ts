@@ -8,19 +8,19 @@
  *
  * Oneofs are not enforced: every field that is set is encoded and decoded, and readers pick one.
  */
-import { type Field, type FieldKind, fieldOf } from './field.ts'
+import { type ProtobufField, type FieldKind, customField } from './field.ts'
 import { ProtoError, ProtoReader } from './reader.ts'
 import { ProtoWriter } from './writer.ts'
 
-export type Fields = Readonly<Record<string, Field<unknown, never>>>
+export type ProtobufFields = Readonly<Record<string, ProtobufField<unknown, never>>>
 /** The decoded type. Every field is present, but an absent nested message is undefined. */
-type OutOf<F> = { readonly [K in keyof F]: F[K] extends Field<infer Out, never> ? Out : never }
+type OutOf<F> = { readonly [K in keyof F]: F[K] extends ProtobufField<infer Out, never> ? Out : never }
 /** The encoder's input type. Every field is optional. */
 export type InOf<F> = {
-  readonly [K in keyof F]?: F[K] extends Field<unknown, infer In> ? In | undefined : never
+  readonly [K in keyof F]?: F[K] extends ProtobufField<unknown, infer In> ? In | undefined : never
 }
 
-export interface Message<Out, In> {
+export interface ProtobufMessage<Out, In> {
   /** The caller owns the returned bytes. */
   encode(value: In): Uint8Array
   /**
@@ -54,19 +54,19 @@ type Row = Record<string, unknown>
 
 const none: readonly never[] = Object.freeze([])
 
-export function message<const F extends Fields>(
+export function message<const F extends ProtobufFields>(
   fields: F,
   { fillsZeros = true } = {},
-): Message<OutOf<F>, InOf<F>> {
-  return new Table(fields, fillsZeros) as unknown as Message<OutOf<F>, InOf<F>> // unsafe: the rows that a table reads and writes have its fields' types
+): ProtobufMessage<OutOf<F>, InOf<F>> {
+  return new Table(fields, fillsZeros) as unknown as ProtobufMessage<OutOf<F>, InOf<F>> // unsafe: the rows that a table reads and writes have its fields' types
 }
 
 /** Defines a nested message field. `of` is evaluated lazily to allow recursive messages. */
 export function nested<Out, In>(
   number: number,
-  of: () => Message<Out, In>,
+  of: () => ProtobufMessage<Out, In>,
   jsonName?: string,
-): Field<Out | undefined, In> {
+): ProtobufField<Out | undefined, In> {
   const late: FieldKind<Out | undefined, In> = {
     wireType: 2,
     zero: undefined,
@@ -77,16 +77,16 @@ export function nested<Out, In>(
     fromJson: (json) => of().kind.fromJson(json),
     isPackable: false,
   }
-  return fieldOf(number, late, jsonName)
+  return customField(number, late, jsonName)
 }
 
-class Table implements Message<Row, Row> {
+class Table implements ProtobufMessage<Row, Row> {
   readonly #columns: readonly Column[]
   readonly #byNumber: readonly (Column | undefined)[]
   readonly #zero: Row
   readonly kind: FieldKind<Row | undefined, Row>
 
-  constructor(fields: Fields, fillsZeros: boolean) {
+  constructor(fields: ProtobufFields, fillsZeros: boolean) {
     const columns = Object.entries(fields).map(
       ([name, { number, jsonName, kind, isRepeated, isMap = false }]): Column => ({
         name,

@@ -5,10 +5,14 @@ import type { Socket } from 'node:net'
 import type { Address } from '../../network.ts'
 import type { CreateConnection } from './handshake-ping.ts'
 
-export type Route = (host: string) => boolean
+export type HostFilter = (host: string) => boolean
 
 /** The agent adds TLS to the socket that `dial` returns. A later redirection takes precedence. */
-export function redirect(agent: Agent, isRouted: Route, dial: (address: Address) => Promise<Socket>): void {
+export function redirect(
+  agent: Agent,
+  isRouted: HostFilter,
+  dial: (address: Address) => Promise<Socket>,
+): void {
   const hooks = agent as unknown as { createConnection: CreateConnection } // unsafe: Node types it loosely
   const direct = hooks.createConnection.bind(agent)
   hooks.createConnection = (options, onCreated) => {

@@ -11,7 +11,7 @@ import {
 import { descriptorOf } from './kernel-sockets.ts'
 import { watchPeer } from './silent-peers.ts'
 
-export function codeOf(error: unknown): string {
+export function socketErrorCodeOf(error: unknown): string {
   return error instanceof Error && 'code' in error ? String(error.code) : 'EIO'
 }
 
@@ -57,7 +57,7 @@ export function wrapSocket(socket: Socket, head?: Uint8Array): ByteConnection {
         if (chunk !== undefined) return chunk
         if (failure)
           throw new NetworkError({
-            code: codeOf(failure),
+            code: socketErrorCodeOf(failure),
             message: failure.message,
             maybeDelivered: true,
             cause: failure,
@@ -75,7 +75,7 @@ export function wrapSocket(socket: Socket, head?: Uint8Array): ByteConnection {
           if (error)
             reject(
               new NetworkError({
-                code: codeOf(error),
+                code: socketErrorCodeOf(error),
                 message: error.message,
                 maybeDelivered: true,
                 cause: error,
@@ -99,7 +99,7 @@ export function listen(server: Server, address: Address, descriptor?: number): P
     server.once('error', (error) =>
       reject(
         new NetworkError({
-          code: codeOf(error),
+          code: socketErrorCodeOf(error),
           message: `cannot listen on ${formatAddress(address)}: ${error.message}`,
           maybeDelivered: false,
           cause: error,
@@ -167,7 +167,7 @@ export function dialBytes(options: {
         }),
       )
     }
-    const onError = (error: Error) => fail(codeOf(error), error.message, error)
+    const onError = (error: Error) => fail(socketErrorCodeOf(error), error.message, error)
     const onAbort = () => fail('EABORTED', 'aborted', signal?.reason)
     const timer = setTimeout(() => fail('ETIMEDOUT', `timed out after ${timeoutMs} ms`), timeoutMs)
     const finish = () => {

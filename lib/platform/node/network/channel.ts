@@ -4,7 +4,7 @@ import { connect as connectTls } from 'node:tls'
 import type { GrpcChannel } from '../../grpc.ts'
 import { createGrpcChannel } from '../../connections/http2/grpc-channel.ts'
 import { type Address, formatAddress, NetworkError, socketPathOf, type TlsIdentity } from '../../network.ts'
-import { codeOf } from './bytes.ts'
+import { socketErrorCodeOf } from './bytes.ts'
 import { watchPeer } from './silent-peers.ts'
 import { shortPathOf } from './socket-path.ts'
 import { clientContext } from './tls-rules.ts'
@@ -70,7 +70,7 @@ export function grpcChannel(options: {
           }),
         )
       }
-      const onError = (error: Error) => fail(codeOf(error), error.message, error)
+      const onError = (error: Error) => fail(socketErrorCodeOf(error), error.message, error)
       const timer = setTimeout(
         () => fail('ETIMEDOUT', `timed out after ${connectTimeoutMs} ms`),
         connectTimeoutMs,

@@ -2,7 +2,7 @@
 import { createSocket } from 'node:dgram'
 import { isIPv6 } from 'node:net'
 import { type DatagramPort, formatAddress, type Network, NetworkError } from '../../network.ts'
-import { codeOf } from './bytes.ts'
+import { socketErrorCodeOf } from './bytes.ts'
 
 type DatagramOptions = Parameters<Network['openDatagrams']>[0] & {
   /** Receives errors thrown by the handler. */
@@ -24,7 +24,9 @@ export function openDatagrams(options: DatagramOptions): Promise<DatagramPort> {
     socket.once('error', (error) => {
       socket.close()
       const message = `cannot open UDP ${formatAddress(address)}: ${error.message}`
-      reject(new NetworkError({ code: codeOf(error), message, maybeDelivered: false, cause: error }))
+      reject(
+        new NetworkError({ code: socketErrorCodeOf(error), message, maybeDelivered: false, cause: error }),
+      )
     })
     socket.bind({ address: address.host, port: address.port }, () => {
       socket.removeAllListeners('error')

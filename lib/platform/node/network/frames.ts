@@ -16,7 +16,7 @@ import {
   type PeerIdentity,
   type TlsIdentity,
 } from '../../network.ts'
-import { closeServer, codeOf, listen, remoteOf, trackSockets } from './bytes.ts'
+import { closeServer, socketErrorCodeOf, listen, remoteOf, trackSockets } from './bytes.ts'
 import { peerOf } from './identity.ts'
 import { followIdentity, serverOptions } from './live-identity.ts'
 import { promptPeer, watchPeer } from './silent-peers.ts'
@@ -149,7 +149,9 @@ export function dialFrames(options: {
     const onError = (error: Error) => {
       signal?.removeEventListener('abort', onAbort)
       const message = `cannot connect to ${formatAddress(address)}: ${error.message}`
-      reject(new NetworkError({ code: codeOf(error), message, maybeDelivered: false, cause: error }))
+      reject(
+        new NetworkError({ code: socketErrorCodeOf(error), message, maybeDelivered: false, cause: error }),
+      )
     }
     const onAbort = () => socket.terminate()
     signal?.addEventListener('abort', onAbort, { once: true })

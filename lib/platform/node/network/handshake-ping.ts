@@ -6,7 +6,7 @@ import type { Agent } from 'node:http'
 import type { Socket } from 'node:net'
 import { deadlinesMs } from '../../timeouts/liveness.ts'
 import type { Address } from '../../network.ts'
-import { type Ping, quietMs } from './silent-peers.ts'
+import { type Ping, idleBeforePingMs } from './silent-peers.ts'
 
 /** An agent either returns the socket, or passes it to the callback. */
 export type CreateConnection = (
@@ -43,6 +43,6 @@ function staysSilent(socket: Socket): Promise<boolean> {
     socket.once('secureConnect', () => resolve(false))
     setTimeout(() => socket.connecting && resolve(false), deadlinesMs.call).unref()
     // This is longer than any stream waits for the ping's answer, unless this machine is very slow.
-    setTimeout(resolve, 2 * quietMs, true).unref()
+    setTimeout(resolve, 2 * idleBeforePingMs, true).unref()
   }).finally(() => setImmediate(() => socket.destroy()))
 }

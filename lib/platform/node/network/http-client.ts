@@ -15,12 +15,12 @@ import { type HttpClient, type HttpClientResponse, type Network, NetworkError } 
 import { stretched } from '../../timeouts/slowdown.ts'
 import { createNodeClock } from '../clock.ts'
 import { requireRealNextTick } from '../mocks.ts'
-import { codeOf, wrapSocket } from './bytes.ts'
+import { socketErrorCodeOf, wrapSocket } from './bytes.ts'
 import { handshakePings } from './handshake-ping.ts'
 import { bodyOf, joinHeaders } from './http-server.ts'
 import { Http2Pool } from './http2-client.ts'
 import { followingContext } from './live-identity.ts'
-import { type Ping, quietMs, watchPeer } from './silent-peers.ts'
+import { type Ping, idleBeforePingMs, watchPeer } from './silent-peers.ts'
 import { useSourcePorts } from './source-ports.ts'
 
 /** Idle connections are closed after this time, which is shorter than the server's keep-alive timeout. */
@@ -133,7 +133,7 @@ function send(pool: Pool, call: Call): Promise<Reply> {
       else
         reject(
           new NetworkError({
-            code: codeOf(error),
+            code: socketErrorCodeOf(error),
             message: `${call.method} ${url.origin}${proxy ? ` via proxy ${proxy.origin}` : ''}: ${causeOf(error)}`,
             maybeDelivered: isConnected,
             cause: error,
@@ -147,7 +147,7 @@ function send(pool: Pool, call: Call): Promise<Reply> {
 }
 
 /** Retries a GET once after a reset, because the server may just have closed the pooled connection. */
-async function sendOnce(pool: Pool, call: Call): Promise<Reply> {
+async function sendWithOneRetry(pool: Pool, call: Call): Promise<Reply> {
   try {
     return await send(pool, call)
   } catch (error) {
@@ -169,7 +169,7 @@ function createPool(
   // Node's default abandons all but a name's last address after 250 ms, too soon for a distant host.
   const patience = { autoSelectFamilyAttemptTimeout: Math.max(250, Math.ceil(options.connectTimeoutMs / 2)) }
   const tunnels = new Map<string, TlsAgent>()
-  const reuse = { keepAlive: true, keepAliveMsecs: quietMs }
+  const reuse = { keepAlive: true, keepAliveMsecs: idleBeforePingMs }
   const direct = { ...reuse, ...patience, timeout: idleMs, noDelay: true }
   const secure = new TlsAgent({ ...direct, ...trust })
   // No request waits on a connection that has returned to the pool, so remove its ping.
@@ -227,7 +227,7 @@ export function createHttpClient(
       followTls()
       const response = http2 && (await http2.request(call))
       if (response) return response
-      const reply = await sendOnce(pool, call)
+      const reply = await sendWithOneRetry(pool, call)
       if ('response' in reply) return toResponse(reply.response)
       reply.socket.destroy()
       throw new NetworkError({

@@ -19,7 +19,7 @@ import {
   NetworkError,
   type TlsIdentity,
 } from '../../network.ts'
-import { closeServer, codeOf, listen, remoteOf, trackSockets, wrapSocket } from './bytes.ts'
+import { closeServer, socketErrorCodeOf, listen, remoteOf, trackSockets, wrapSocket } from './bytes.ts'
 import { compressing } from './compress.ts'
 import { HandshakeQueue } from './handshake-queue.ts'
 import { peerOf } from './identity.ts'
@@ -54,7 +54,7 @@ export function bodyOf(message: Readable): ByteSource {
         return next.done ? undefined : next.value
       } catch (error) {
         throw new NetworkError({
-          code: codeOf(error),
+          code: socketErrorCodeOf(error),
           message: `the body was truncated: ${error instanceof Error ? error.message : String(error)}`,
           maybeDelivered: true,
           cause: error,

@@ -15,7 +15,7 @@ import { type HttpClientResponse, NetworkError } from '../../network.ts'
 import { Semaphore } from '../../async/semaphore.ts'
 import { untilAborted } from '../../async/signals.ts'
 import { stretchMs } from '../../timeouts/slowdown.ts'
-import { codeOf } from './bytes.ts'
+import { socketErrorCodeOf } from './bytes.ts'
 import { pingTimeoutMs, watchPeer } from './silent-peers.ts'
 import { forwardEvents, transportOver } from './transport.ts'
 
@@ -186,7 +186,7 @@ async function established(
     release(connection)
     signal?.throwIfAborted()
     const message = `${method} ${connection.origin}: ${messageOf(error)}`
-    throw new NetworkError({ code: codeOf(error), message, maybeDelivered: false, cause: error })
+    throw new NetworkError({ code: socketErrorCodeOf(error), message, maybeDelivered: false, cause: error })
   }
 }
 

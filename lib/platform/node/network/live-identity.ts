@@ -13,7 +13,7 @@ import {
   type TLSSocket,
 } from 'node:tls'
 import type { ServerTls, TlsIdentity } from '../../network.ts'
-import { codeOf } from './bytes.ts'
+import { socketErrorCodeOf } from './bytes.ts'
 import { clientContext, contextRules, isAllowed } from './tls-rules.ts'
 
 interface Texts {
@@ -66,7 +66,7 @@ export function followIdentity(
   })
   server.prependListener('tlsClientError', (error, socket) => {
     // Node reports an invalid certificate as a reset. Any other reset is a client that has left.
-    const reason = String(socket.authorizationError ?? codeOf(error))
+    const reason = String(socket.authorizationError ?? socketErrorCodeOf(error))
     if (reason !== 'ECONNRESET') identity.rules?.onRejected?.(reason, socket.remoteAddress)
   })
   let shown = textsOf(identity)

@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import t from 'tap'
 import { createSelfSigned } from '../certificates.ts'
 import { createNodeNetwork } from './index.ts'
-import { quietMs } from './silent-peers.ts'
+import { idleBeforePingMs } from './silent-peers.ts'
 
 void t.test("watches and Raft's one-way links do not need the kernel's table of sockets", async (t) => {
   const network = createNodeNetwork(t.error)
@@ -24,7 +24,7 @@ void t.test("watches and Raft's one-way links do not need the kernel's table of 
 
   const operations = new Set<string>()
   const hook = createHook({ init: (_id, type) => operations.add(type) }).enable()
-  const endMs = performance.now() + quietMs + 8000
+  const endMs = performance.now() + idleBeforePingMs + 8000
   while (performance.now() < endMs && (await watch.body.read())) link.send(event)
   hook.disable()
   t.ok(performance.now() >= endMs, 'the watch stayed open')

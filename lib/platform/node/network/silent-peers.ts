@@ -21,7 +21,7 @@ import { createNodeClock } from '../clock.ts'
 import { inodeOf, readSendQueues, tcpSocketOf } from './kernel-sockets.ts'
 
 /** The silence before a ping or the first keepalive probe. This and the timeout are client-go's values. */
-export const quietMs = 30_000
+export const idleBeforePingMs = 30_000
 export const pingTimeoutMs = 15_000
 const checkEveryMs = 5000
 /**
@@ -65,7 +65,8 @@ let timer: NodeJS.Timeout | undefined
 /** Destroys the socket with ETIMEDOUT when its peer is silent. Another call replaces or removes the ping. */
 export function watchPeer(socket: Socket, ping?: Ping): void {
   if (socket.destroyed) return
-  if (!peers.has(socket)) socket.setKeepAlive(true, quietMs).once('close', () => peers.delete(socket))
+  if (!peers.has(socket))
+    socket.setKeepAlive(true, idleBeforePingMs).once('close', () => peers.delete(socket))
   peers.set(socket, { ping, readBytes: socket.bytesRead, silentMs: 0, aliveAtMs: 0, acknowledgedBytes: 0 })
   timer ??= startChecks()
 }
@@ -90,7 +91,7 @@ function startChecks(): NodeJS.Timeout {
       peer.silentMs += checkEveryMs
       // Do not prompt on an idle socket. TCP keepalive checks that socket, and a prompt in flight would
       // suspend the keepalive.
-      if (peer.silentMs === quietMs && socket.bytesWritten !== peer.writtenBytes) peer.prompt?.()
+      if (peer.silentMs === idleBeforePingMs && socket.bytesWritten !== peer.writtenBytes) peer.prompt?.()
       peer.writtenBytes = socket.bytesWritten
       checkProcess(socket, peer, clock)
     }
@@ -103,7 +104,7 @@ function startChecks(): NodeJS.Timeout {
 }
 
 function checkProcess(socket: Socket, peer: Peer, clock: Clock): void {
-  const waitedMs = peer.silentMs - peer.aliveAtMs - quietMs
+  const waitedMs = peer.silentMs - peer.aliveAtMs - idleBeforePingMs
   if (peer.ping === undefined || waitedMs < 0) return
   if (waitedMs === 0)
     peer.ping(() => {
@@ -117,7 +118,11 @@ function checkProcess(socket: Socket, peer: Peer, clock: Clock): void {
  * one check's time to answer a ping or a prompt.
  */
 function isSuspect([socket, { silentMs, acknowledgedBytes }]: [Socket, Peer]): boolean {
-  return silentMs > quietMs && socket.remotePort !== undefined && socket.bytesWritten !== acknowledgedBytes
+  return (
+    silentMs > idleBeforePingMs &&
+    socket.remotePort !== undefined &&
+    socket.bytesWritten !== acknowledgedBytes
+  )
 }
 
 async function checkMachines(suspects: readonly [Socket, Peer][]): Promise<void> {

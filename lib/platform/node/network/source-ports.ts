@@ -2,15 +2,15 @@
 import type { Agent } from 'node:http'
 import { createConnection, isIP, type Socket, type TcpNetConnectOpts } from 'node:net'
 import type { PortRange } from '../../network.ts'
-import { isLoopback } from '../../host/resolver-file.ts'
+import { isLoopbackAddress } from '../../host/resolver-file.ts'
 import { redirect } from './agent-redirect.ts'
-import { codeOf } from './bytes.ts'
+import { socketErrorCodeOf } from './bytes.ts'
 
 /** Ports are used in turn, so that the peer has long forgotten a port's previous connection. */
 let turn = process.pid
 
 export function useSourcePorts(agent: Agent, ports: PortRange): void {
-  const isRemote = (host: string) => isIP(host) !== 0 && !isLoopback(host)
+  const isRemote = (host: string) => isIP(host) !== 0 && !isLoopbackAddress(host)
   redirect(agent, isRemote, (address) => dialFrom(ports, { ...address, noDelay: true }))
 }
 
@@ -32,7 +32,7 @@ export async function dialFrom(ports: PortRange | undefined, options: TcpNetConn
       })
       return socket
     } catch (error) {
-      if (!['EADDRINUSE', 'EADDRNOTAVAIL'].includes(codeOf(error))) throw error
+      if (!['EADDRINUSE', 'EADDRNOTAVAIL'].includes(socketErrorCodeOf(error))) throw error
     }
   }
   return createConnection(options)

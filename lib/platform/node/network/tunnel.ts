@@ -19,8 +19,8 @@ import {
   type PortRange,
 } from '../../network.ts'
 import type { Component } from '../../platform.ts'
-import { redirect, type Route } from './agent-redirect.ts'
-import { closeServer, codeOf, listen, trackSockets, wrapSocket } from './bytes.ts'
+import { redirect, type HostFilter } from './agent-redirect.ts'
+import { closeServer, socketErrorCodeOf, listen, trackSockets, wrapSocket } from './bytes.ts'
 import { createHttpClient } from './http-client.ts'
 import { watchPeer } from './silent-peers.ts'
 import { shortPathOf } from './socket-path.ts'
@@ -40,7 +40,7 @@ export function withTunnel(network: Network, { socketPath, cidrs }: Tunnel): Net
   const familyOf = (host: string): 'ipv4' | 'ipv6' => (isIP(host) === 6 ? 'ipv6' : 'ipv4')
   for (const [first = '', length] of cidrs.map((cidr) => cidr.split('/')))
     ranges.addSubnet(first, Number(length), familyOf(first))
-  const isRouted: Route = (host) => isIP(host) !== 0 && ranges.check(host, familyOf(host))
+  const isRouted: HostFilter = (host) => isIP(host) !== 0 && ranges.check(host, familyOf(host))
   return {
     ...network,
     httpClient: (options) =>
@@ -72,7 +72,7 @@ export async function serveTunnel(socketPath: string): Promise<Component> {
       else
         dialFrom(from, { ...address, noDelay: true, allowHalfOpen: true }).then(
           (target) => forwardStream(client, target),
-          (error: unknown) => client.end(`${codeOf(error)}\n`),
+          (error: unknown) => client.end(`${socketErrorCodeOf(error)}\n`),
         )
     })
   })
@@ -91,7 +91,9 @@ function forwardStream(client: Socket, target: Socket): void {
     client.write('OK\n')
     client.pipe(target).pipe(client)
   }
-  target.on('error', (error) => (isConnected ? client.destroy() : client.end(`${codeOf(error)}\n`)))
+  target.on('error', (error) =>
+    isConnected ? client.destroy() : client.end(`${socketErrorCodeOf(error)}\n`),
+  )
   client.on('close', () => (isConnected ? target.destroySoon() : target.destroy()))
   if (client.destroyed) target.destroy()
   else if (target.connecting) target.on('connect', onConnect)
@@ -123,7 +125,7 @@ function open(
       reject(new NetworkError({ code, message, maybeDelivered: false }))
     }
     const timer = setTimeout(fail, timeoutMs, 'ETIMEDOUT')
-    socket.on('error', (error) => fail(codeOf(error)))
+    socket.on('error', (error) => fail(socketErrorCodeOf(error)))
     socket.write(`${protocol} ${address.host} ${address.port}${from ? ` ${from.first}-${from.last}` : ''}\n`)
     onFirstLine(socket, (line) => {
       clearTimeout(timer)
@@ -136,7 +138,7 @@ function open(
 function redirectDatagrams(
   port: DatagramPort,
   socketPath: string,
-  isRouted: Route,
+  isRouted: HostFilter,
   onDatagram: (bytes: Uint8Array, from: Address) => void,
 ): DatagramPort {
   const flows = new Map<string, Promise<Socket | undefined>>()

@@ -23,7 +23,7 @@ import { pipeline } from 'node:stream/promises'
 import { promisify } from 'node:util'
 import { codeOf } from '../../assert.ts'
 import { html } from '../../encoding/markup.ts'
-import type { ClinicTool, DoctorProfile, Recording } from './recorder.ts'
+import type { ClinicTool, DoctorProfile, ProfileRecording } from './recorder.ts'
 import { mapHeapFrames, sourceRoot } from './source-names.ts'
 import { cpuStacks } from './stacks.ts'
 
@@ -159,7 +159,7 @@ export interface ClinicReport {
 
 /** Writes `<stem>.clinic-<tool>.html` and its data. The frames of the recording must have source names. */
 export async function writeClinicReport(
-  recording: Recording,
+  recording: ProfileRecording,
   stem: string,
   warning?: string,
 ): Promise<ClinicReport> {

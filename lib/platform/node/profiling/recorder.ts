@@ -44,7 +44,7 @@ export interface CpuTime {
 }
 
 /** `cpu` is absent if the process runs release 0.6.0 or earlier. */
-export type Recording =
+export type ProfileRecording =
   | { readonly tool: 'flame'; readonly profile: Profiler.Profile; readonly cpu?: CpuTime }
   | { readonly tool: 'heapprofiler'; readonly profile: HeapProfiler.SamplingHeapProfile }
   | { readonly tool: 'doctor'; readonly profile: DoctorProfile }
@@ -56,7 +56,7 @@ let isRecording = false
  * Records what `{ tool, durationMs }` requests. The profiler is off again when this settles.
  * @throws if the request is invalid, another recording is in progress, or `signal` aborts
  */
-export async function recordProfile(request: unknown, signal: AbortSignal): Promise<Recording> {
+export async function recordProfile(request: unknown, signal: AbortSignal): Promise<ProfileRecording> {
   const { tool, durationMs } = parseRequest(request)
   if (isRecording) throw new Error('another profile is being recorded')
   const wait = (): Promise<void> => delay(durationMs, undefined, { signal })

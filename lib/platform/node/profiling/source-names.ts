@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import type { HeapProfiler, Profiler, Runtime } from 'node:inspector'
 import { SourceMap, type SourceMapping } from 'node:module'
 import { pathToFileURL } from 'node:url'
-import type { Recording } from './recorder.ts'
+import type { ProfileRecording } from './recorder.ts'
 
 /** The directory that source names are reported under. */
 export const sourceRoot = '/skedia'
@@ -11,7 +11,7 @@ export const sourceRoot = '/skedia'
 export class SourceNames {
   readonly #maps = new Map<string, SourceMap | undefined>()
 
-  inRecording(recording: Recording): Recording {
+  inRecording(recording: ProfileRecording): ProfileRecording {
     switch (recording.tool) {
       case 'flame':
         return { ...recording, profile: this.inCpuProfile(recording.profile) }

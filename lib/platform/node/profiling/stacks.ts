@@ -39,6 +39,6 @@ export function heapStacks({ head }: HeapProfiler.SamplingHeapProfile): readonly
   return below(head, []).filter(({ weight }) => weight > 0)
 }
 
-export function weightOf(stacks: readonly Stack[]): number {
+export function totalStackWeight(stacks: readonly Stack[]): number {
   return stacks.reduce((sum, { weight }) => sum + weight, 0)
 }

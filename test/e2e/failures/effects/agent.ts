@@ -11,7 +11,7 @@ import { createServer as createHttpsServer } from 'node:https'
 import { connect, createServer } from 'node:net'
 import { text } from 'node:stream/consumers'
 
-export interface Exchange {
+export interface ExchangeProbe {
   readonly kind: 'exchange'
   readonly host: string
   readonly port: number
@@ -25,7 +25,7 @@ export interface Exchange {
 }
 
 export type AgentCommand =
-  | Exchange
+  | ExchangeProbe
   | { readonly kind: 'serve'; readonly echoPort: number; readonly tlsPort: number }
 
 interface Flow {
@@ -78,7 +78,7 @@ async function serveApi(request: IncomingMessage, response: ServerResponse): Pro
     response.end(JSON.stringify({ kind: 'APIResourceList', groupVersion: 'effects.test/v1', resources: [] }))
 }
 
-async function exchange(command: Exchange): Promise<readonly string[]> {
+async function exchange(command: ExchangeProbe): Promise<readonly string[]> {
   const { host, port, protocol, count, flow } = command
   const key = `${protocol} ${host} ${port}`
   const open = () => (protocol === 'TCP' ? openTcp : openUdp)(host, port)
@@ -91,7 +91,7 @@ async function exchange(command: Exchange): Promise<readonly string[]> {
 }
 
 /** Each question is unique, so that a late answer to an earlier one does not count. */
-function ask(flow: Flow, { protocol, timeoutMs, isSentOnce }: Exchange): Promise<string> {
+function ask(flow: Flow, { protocol, timeoutMs, isSentOnce }: ExchangeProbe): Promise<string> {
   const question = `${performance.now()}`
   const repeater =
     protocol === 'UDP' && !isSentOnce ? setInterval(() => flow.send(question), repeatMs) : undefined

@@ -6,11 +6,11 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { defined, messageOf } from '../../../../lib/platform/assert.ts'
 import { createSelfSigned } from '../../../../lib/platform/node/certificates.ts'
-import type { AgentCommand, Exchange } from './agent.ts'
-import { nodePort, ports, serviceAddress, workloadOf } from './workload.ts'
+import type { AgentCommand, ExchangeProbe } from './agent.ts'
+import { nodePort, workloadPorts, serviceAddress, workloadOf } from './workload.ts'
 
 /** A cluster of three machines, in which agents named `host` and `bridge` run beside the pods. */
-export interface Site {
+export interface EffectsSite {
   /** The directory of the agents. */
   readonly shared: string
   readonly clusterDir: string
@@ -19,7 +19,7 @@ export interface Site {
 }
 
 /** A client's results by row, such as `Pod to pod, new TCP`. */
-export type Column = Readonly<Record<string, string>>
+export type EffectsColumn = Readonly<Record<string, string>>
 
 /** Long enough for TCP to send its SYN three times. */
 const timeoutMs = 4_000
@@ -28,7 +28,7 @@ const pollMs = 200
 const targetPath = '/api/v1/namespaces/default/pods/target'
 
 /** Without a `host`, the client dials the target's own address. */
-const packetPaths: Readonly<Record<string, { readonly client: string } & Partial<Exchange>>> = {
+const packetPaths: Readonly<Record<string, { readonly client: string } & Partial<ExchangeProbe>>> = {
   'Pod to pod': { client: 'client' },
   'Pod to Service': { client: 'client', host: serviceAddress, count: 100 },
   'Neighbour to pod': { client: 'neighbour' },
@@ -46,7 +46,7 @@ const apiPaths: Readonly<Record<string, string>> = {
   'Kubelet, open stream': `${targetPath}/log?tailLines=1&follow=true`,
 }
 
-export const rows: readonly string[] = [
+export const effectRows: readonly string[] = [
   ...Object.keys(packetPaths).flatMap((path) =>
     ['new TCP', 'open TCP', 'new UDP', 'open UDP'].map((flow) => `${path}, ${flow}`),
   ),
@@ -64,11 +64,11 @@ export async function writeWorkload(shared: string, nodePath: string): Promise<v
 }
 
 export class Probes {
-  readonly #site: Site
+  readonly #site: EffectsSite
   readonly #streams = new Map<string, IncomingMessage>()
   #targetAddress = ''
 
-  constructor(site: Site) {
+  constructor(site: EffectsSite) {
     this.#site = site
   }
 
@@ -82,7 +82,7 @@ export class Probes {
   }
 
   /** Probes these rows at the same time. With `keep`, it first replaces the open flows. */
-  async observe(wanted: readonly string[], openFlows: 'open' | 'keep' = 'open'): Promise<Column> {
+  async observe(wanted: readonly string[], openFlows: 'open' | 'keep' = 'open'): Promise<EffectsColumn> {
     const resultOf = async (row: string): Promise<string> => {
       const [, path, age, protocol = ''] = /^(.*), (new|open) (TCP|UDP)$/.exec(row) ?? []
       if (path)
@@ -115,10 +115,10 @@ export class Probes {
   }
 
   async #openFlows(): Promise<string> {
-    for (const name of ['target', 'spare']) await this.#command(name, { kind: 'serve', ...ports })
+    for (const name of ['target', 'spare']) await this.#command(name, { kind: 'serve', ...workloadPorts })
     const { status } = JSON.parse(await text(await this.#request(targetPath)))
     this.#targetAddress = defined(status.podIP, 'the address of the target')
-    const results = Object.entries(await this.observe(rows, 'keep'))
+    const results = Object.entries(await this.observe(effectRows, 'keep'))
     return results
       .filter(([, result]) => result !== 'ok')
       .map(([row, result]) => `${row}: ${result}`)
@@ -127,10 +127,10 @@ export class Probes {
 
   #exchange(
     path: string,
-    how: Pick<Exchange, 'protocol' | 'flow'> & Partial<Exchange>,
+    how: Pick<ExchangeProbe, 'protocol' | 'flow'> & Partial<ExchangeProbe>,
   ): Promise<readonly string[]> {
     const { client, ...own } = defined(packetPaths[path], path)
-    const defaults = { host: this.#targetAddress, port: ports.echoPort, count: 3, timeoutMs }
+    const defaults = { host: this.#targetAddress, port: workloadPorts.echoPort, count: 3, timeoutMs }
     return this.#command(client, { kind: 'exchange', ...defaults, ...own, ...how })
   }
 

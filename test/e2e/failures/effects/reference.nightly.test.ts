@@ -7,14 +7,14 @@ import { execFileSync, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { skipFile } from '../../../../lib/platform/testing/skip.ts'
-import { Lan, type Machine } from '../../machines.ts'
+import { E2eLan, type E2eMachine } from '../../machines.ts'
 import { Probes, writeWorkload } from './probes.ts'
 import { checkTable, type FaultName } from './table.ts'
 
 if (process.getuid?.() !== 0) skipFile(t, 'needs root')
 
 const timeout = 600_000
-const lan = new Lan()
+const lan = new E2eLan()
 const shared = mkdtempSync(`${tmpdir()}/skedia-effects-`)
 t.setTimeout(timeout)
 t.teardown(() => lan.close().finally(() => rmSync(shared, { recursive: true })))
@@ -51,16 +51,16 @@ await t.test('real faults do the harm that the manual lists', { timeout }, async
 type End = () => unknown
 
 function realFaults(
-  first: Machine,
-  second: Machine,
-  third: Machine,
+  first: E2eMachine,
+  second: E2eMachine,
+  third: E2eMachine,
 ): Readonly<Record<FaultName, () => readonly End[]>> {
   const field = (object: string, path: string) => kubectl(first, 'get', object, '-o', `jsonpath=${path}`)
   const containerOf = (pod: string) =>
     field(`pod/${pod}`, '{.status.containerStatuses[0].containerID}').replace(/.*\//, '')
   const addressOf = (pod: string) => field(`pod/${pod}`, '{.status.podIP}')
   const rangesOf = (node: string) => field(`node/${node}`, '{.status.addresses[0].address},{.spec.podCIDR}')
-  const inNode = (machine: Machine) =>
+  const inNode = (machine: E2eMachine) =>
     `/run/netns/sk-${machine.file.id}-n${[first, second, third].indexOf(machine) + 1}`
   const inTarget = () => `/proc/${JSON.parse(run('runc', 'state', containerOf('target'))).pid}/ns/net`
   const unplug = (): End => {
@@ -114,7 +114,7 @@ function freeze(container: string): End {
   return () => run('runc', 'resume', container)
 }
 
-function kubectl({ kubeconfig, endpoint }: Machine, ...args: readonly string[]): string {
+function kubectl({ kubeconfig, endpoint }: E2eMachine, ...args: readonly string[]): string {
   return run('kubectl', `--kubeconfig=${kubeconfig}`, `--server=${endpoint}`, ...args)
 }
 

@@ -1,7 +1,7 @@
 /** Asserts the tables of docs/reference/fault-effects.md, which are the only copy of the expected values. */
 import { readFileSync } from 'node:fs'
 import type { Test } from 'tap'
-import { type Column, type Probes, rows } from './probes.ts'
+import { type EffectsColumn, type Probes, effectRows } from './probes.ts'
 
 /** The headings of the columns, which are also the commands. */
 const faults = [
@@ -32,7 +32,7 @@ export async function checkTable(
   await probes.prepare()
   for (const fault of faults) {
     const column = columns.get(fault) ?? {}
-    t.same(Object.keys(column), rows, 'the manual has every row')
+    t.same(Object.keys(column), effectRows, 'the manual has every row')
     const expected = Object.fromEntries(Object.entries(column).filter(([, result]) => result !== '–'))
     const end = await inject(fault)
     t.same(await probes.observe(Object.keys(expected)), expected, fault)
@@ -42,8 +42,8 @@ export async function checkTable(
 }
 
 /** A cell that differs reads `injected (real)`. An empty first cell repeats the one above it. */
-function readColumns(kind: 'injected' | 'real'): ReadonlyMap<string, Column> {
-  const columns = new Map<string, Column>()
+function readColumns(kind: 'injected' | 'real'): ReadonlyMap<string, EffectsColumn> {
+  const columns = new Map<string, EffectsColumn>()
   for (const table of readFileSync('docs/reference/fault-effects.md', 'utf8').match(
     /^\| Path \| Flow .*(\n\|.*)+/gm,
   ) ?? []) {

@@ -5,7 +5,7 @@
  *     n2  spare, which shares the Service `both` with the target
  *     n3  target, which is also a webhook and an extension server, and neighbour
  */
-export const ports = { echoPort: 7000, tlsPort: 8443 } as const
+export const workloadPorts = { echoPort: 7000, tlsPort: 8443 } as const
 export const nodePort = 30_700
 export const serviceAddress = '10.96.0.100'
 const nodesOfPods = { client: 'n1', 'node-client': 'n1', spare: 'n2', target: 'n3', neighbour: 'n3' } as const
@@ -39,12 +39,12 @@ export function workloadOf(shared: string, nodePath: string, certificate: string
   const echo = ['TCP', 'UDP'].map((protocol) => ({
     name: protocol.toLowerCase(),
     protocol,
-    port: ports.echoPort,
+    port: workloadPorts.echoPort,
   }))
   return [
     serviceOf('both', { selector: { serves: 'true' }, clusterIP: serviceAddress, ports: echo }),
     serviceOf('published', { type: 'NodePort', ports: echo.map((port) => ({ ...port, nodePort })) }),
-    serviceOf('target', { ports: [{ port: 443, targetPort: ports.tlsPort }] }),
+    serviceOf('target', { ports: [{ port: 443, targetPort: workloadPorts.tlsPort }] }),
     ...Object.entries(nodesOfPods).map(podOf),
     ...extensionsOf(Buffer.from(certificate).toString('base64')),
   ]

@@ -2,7 +2,7 @@
  * Simulated X.509: certificates that the simulated network understands, with keys and a period of validity.
  */
 import type { X509 } from '../../../../../cluster/host/cluster-platform.ts'
-import { entriesOf } from '../../../../../cluster/state/pki/rotation-file.ts'
+import { bundleEntriesOf } from '../../../../../cluster/state/pki/rotation-file.ts'
 import { toHex } from '../../../../../lib/platform/encoding/hex.ts'
 import type { Platform } from '../../../../../lib/platform/platform.ts'
 import { simKeyIn } from '../../../../../lib/platform/sim/crypto.ts'
@@ -60,8 +60,9 @@ function keyIn(pem: string): string | undefined {
 
 function parse(pem: string): Parsed | undefined {
   const [, key, issued] =
-    /^-----BEGIN CERTIFICATE-----\n(\w+)\n(\d+)\n-----END CERTIFICATE-----$/.exec(entriesOf(pem)[0] ?? '') ??
-    []
+    /^-----BEGIN CERTIFICATE-----\n(\w+)\n(\d+)\n-----END CERTIFICATE-----$/.exec(
+      bundleEntriesOf(pem)[0] ?? '',
+    ) ?? []
   if (key) return { key, authority: key, issuedMs: Number(issued) }
   try {
     return JSON.parse(pem)

@@ -15,7 +15,7 @@ import { forSameCluster } from '../../../../../cluster/host/messages/hints.ts'
 import { diskError } from '../../../../../cluster/host/messages/disk-errors.ts'
 import {
   describeRecovery,
-  operationNames,
+  supervisorOperationNames,
   type OperationRequest,
 } from '../../../../../cluster/supervisor/operation-requests.ts'
 import { bringUp } from '../../../../../cluster/lifecycle/bring-up.ts'
@@ -26,7 +26,7 @@ import { createBalancerService } from '../../../../../cluster/network/load-balan
 import { takeOver } from '../../../../../cluster/lifecycle/take-over.ts'
 import { defined } from '../../../../../lib/platform/assert.ts'
 import type { CommandReply } from '../../../../workloads/life/advice.ts'
-import type { Host, HostProcess } from './host.ts'
+import type { Host, SimHostProcess } from './host.ts'
 import type { Waiver } from '../../../../workloads/life/ledger.ts'
 
 export interface CommandHooks {
@@ -40,7 +40,11 @@ const ok: CommandReply = { isOk: true, advice: [] }
 const upTimeoutMs = 15_000
 
 /** @throws only an error that the real command would report as E_BUG */
-export function runCommand(host: Host, args: readonly string[], hooks: CommandHooks): Promise<CommandReply> {
+export function runSimulatedCommand(
+  host: Host,
+  args: readonly string[],
+  hooks: CommandHooks,
+): Promise<CommandReply> {
   const isSupervisor = ['up', 'join', 'upgrade'].includes(args[0] ?? '')
   const process = host.start(isSupervisor ? 'supervisor' : 'cli')
   const killed: CommandReply = { isOk: false, advice: [] }
@@ -64,7 +68,7 @@ export function runCommand(host: Host, args: readonly string[], hooks: CommandHo
 
 async function command(
   host: Host,
-  { platform }: HostProcess,
+  { platform }: SimHostProcess,
   args: readonly string[],
   hooks: CommandHooks,
 ): Promise<CommandReply> {
@@ -110,7 +114,7 @@ async function command(
   }
   if (name === 'rotate' || name === 'reset') return operate({ operation: name, target: second || 'all' })
   const operation = defined(
-    operationNames.find((one) => one === `${name} ${second}`),
+    supervisorOperationNames.find((one) => one === `${name} ${second}`),
     `the command ${args.join(' ')}`,
   )
   return operate({ operation, target: third })
@@ -118,7 +122,7 @@ async function command(
 
 async function supervise(
   host: Host,
-  process: HostProcess,
+  process: SimHostProcess,
   args: readonly string[],
   hooks: CommandHooks,
 ): Promise<CommandReply> {

@@ -13,8 +13,8 @@ import * as store from '../../../../../store/main.ts'
 import { defined } from '../../../../../lib/platform/assert.ts'
 import { sleep } from '../../../../../lib/platform/clock.ts'
 import { type HttpRequest, type HttpResponse } from '../../../../../lib/platform/network.ts'
-import type { HostProcess } from './host.ts'
-import type { Ledger } from '../../../../workloads/life/ledger.ts'
+import type { SimHostProcess } from './host.ts'
+import type { LifeLedger } from '../../../../workloads/life/ledger.ts'
 import {
   type ComponentPlatform,
   type EntryPoint,
@@ -26,15 +26,19 @@ import {
 } from '../../../../../lib/component/run-component.ts'
 import type { Platform } from '../../../../../lib/platform/platform.ts'
 
-type Starter = (platform: ComponentPlatform, argv: readonly string[], process: HostProcess) => Promise<void>
+type Starter = (
+  platform: ComponentPlatform,
+  argv: readonly string[],
+  process: SimHostProcess,
+) => Promise<void>
 /** By the first word of a command line. */
 export type Starters = Readonly<Record<string, Starter>>
 
 const writeEveryMs = 400
 
 /** The counterpart of `cli/component-command.ts`. */
-export async function runComponent(
-  process: HostProcess,
+export async function runSimulatedComponent(
+  process: SimHostProcess,
   [kind = '', ...argv]: readonly string[],
   starters: Starters,
 ): Promise<void> {
@@ -54,7 +58,7 @@ export const runMember: Starter = (platform, argv, process) =>
     raftTuning: { ...config.raftTuning, walSegmentBytes: 64 * 1024 },
   }))
 
-export function standIns(ledger: Pick<Ledger, 'write'>): Starters {
+export function standIns(ledger: Pick<LifeLedger, 'write'>): Starters {
   const idle = async () => ({})
   const leading = async () => ({ isLeading: () => true })
   return {
@@ -86,10 +90,10 @@ function standIn(
 async function startWriter(
   platform: Platform,
   flags: apiserver.ApiserverFlags,
-  ledger: Pick<Ledger, 'write'>,
+  ledger: Pick<LifeLedger, 'write'>,
 ): Promise<Partial<RunningComponent>> {
   const { clock, network } = platform
-  const { store, tls, bindAddresses } = apiserver.configOf(platform, flags)
+  const { store, tls, bindAddresses } = apiserver.apiserverConfigOf(platform, flags)
   let isReady = false
   const handler = { request: async (request: HttpRequest) => respond(request, isReady) }
   for (const address of bindAddresses) await network.listenHttp({ address, tls, handler })

@@ -22,12 +22,12 @@ import type { SimMachine, SimProcess, SimWorld } from '../../../../../lib/platfo
 import { simX509 } from './certificates.ts'
 import { fileBackendHost } from './file-backend.ts'
 import { behindFirewall, type FirewallRule } from './firewall.ts'
-import type { Lan } from './lan.ts'
+import type { SimLan } from './lan.ts'
 import { watchedDisk, watchedFiles } from './watched-disk.ts'
 import { nodeNetwork } from './node-network.ts'
 import { CliError } from '../../../../../lib/component/cli-error.ts'
 
-export interface HostProcess {
+export interface SimHostProcess {
   readonly pid: number
   readonly startTicks: number
   /** `supervisor`, `cli`, or a name such as `m1`. */
@@ -45,20 +45,23 @@ export interface Kernel {
   filesOf(disk: Files, owner: SimProcess): Files
   isReadOnly(path: string): boolean
   /** Returns undefined for a program that the kernel does not model. */
-  run(caller: HostProcess, options: Parameters<Processes['run']>[0]): ReturnType<Processes['run']> | undefined
+  run(
+    caller: SimHostProcess,
+    options: Parameters<Processes['run']>[0],
+  ): ReturnType<Processes['run']> | undefined
 }
 
 export interface HostOptions {
   readonly kernel?: Kernel
   readonly world: SimWorld
-  readonly lan: Lan
+  readonly lan: SimLan
   readonly address: string
   /** Runs a component's command line in its process. */
-  readonly run: (host: Host, process: HostProcess, args: readonly string[]) => Promise<void>
+  readonly run: (host: Host, process: SimHostProcess, args: readonly string[]) => Promise<void>
   readonly apiserverFor: (host: Host) => Address
   /** Called before a supervisor or command performs a step of an operation, or changes its disk. */
-  readonly onStep: (process: HostProcess, host: Host, step: string) => void
-  readonly onChange: (process: HostProcess, host: Host) => void
+  readonly onStep: (process: SimHostProcess, host: Host, step: string) => void
+  readonly onChange: (process: SimHostProcess, host: Host) => void
 }
 
 interface StartOptions {
@@ -72,7 +75,7 @@ interface StartOptions {
 
 interface Entry {
   readonly sim: SimProcess
-  readonly process: HostProcess
+  readonly process: SimHostProcess
   readonly parent: number | undefined
   readonly label: string | undefined
   readonly exit: Deferred<ProcessExit>
@@ -160,11 +163,11 @@ export class Host {
     return this.#table.get(pid)?.sim.isPaused ?? false
   }
 
-  processes(): readonly HostProcess[] {
+  processes(): readonly SimHostProcess[] {
     return [...this.#table.values()].map(({ process }) => process)
   }
 
-  start(name: string, { parent, label, logFile, bridge }: StartOptions = {}): HostProcess {
+  start(name: string, { parent, label, logFile, bridge }: StartOptions = {}): SimHostProcess {
     const { world, lan, apiserverFor, onChange, kernel } = this.#options
     // Begin again after a boot, so that the old pids belong to other processes.
     if (this.#table.size === 0) this.#lastPid = 100
@@ -206,7 +209,7 @@ export class Host {
         }
       },
     }
-    const process: HostProcess = {
+    const process: SimHostProcess = {
       ...{ pid, startTicks: ++this.#startCount, name, platform, exited: exit.promise },
       onTerminate: () => this.signal(pid, 'SIGKILL'),
       end: (code) => {
@@ -250,7 +253,7 @@ export class Host {
       if (parent === pid) process.platform.clock.setTimer(spawnMs, () => process.end(0))
   }
 
-  #processesOf(pid: number, owner: SimProcess, self: () => HostProcess): Processes {
+  #processesOf(pid: number, owner: SimProcess, self: () => SimHostProcess): Processes {
     return {
       pid,
       spawn: (options) =>

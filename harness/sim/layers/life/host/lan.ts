@@ -8,7 +8,7 @@ import type { SimWorld } from '../../../../../lib/platform/sim/index.ts'
 
 const nowhere = 'nowhere'
 
-export class Lan {
+export class SimLan {
   /** Host names by their current address. */
   readonly hosts = new Map<string, string>()
   /** A port of the simulated network for each host, address and port. */

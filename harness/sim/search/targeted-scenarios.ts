@@ -1,9 +1,9 @@
 /** Remembers the scenarios that came close to a coverage counter, so that a search can aim them at it. */
 import type { SeedResult } from './batch.ts'
 import type { BaseScenario, Layer } from '../layers/layer.ts'
-import { isStuckCounter } from '../faults/races/aim.ts'
+import { isStuckCounter } from '../faults/races/target-state.ts'
 
-export class Aims {
+export class TargetedScenarios {
   /** By layer and counter. */
   readonly #scenarios = new Map<string, Map<string, BaseScenario>>()
   /** By counter, how many runs of this process have reached it, and how many were aimed at it. */

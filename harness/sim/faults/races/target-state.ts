@@ -1,7 +1,7 @@
 /** The aim of a repeated scenario. `races.ts` explains sites. */
 
 /** What a repeated scenario does differently. */
-export interface Aim {
+export interface TargetState {
   /** If this counter belongs to a site, the first request that can reach the counter gets the race for it. */
   readonly counter: string
   /** Selects other random races. */
@@ -22,7 +22,11 @@ const reachedEnough = 3
  * up to the request (attempt 0). For any other counter, it needs other races. `runs` is the number of runs
  * that have reached the counter.
  */
-export function nextAim(last: Aim | undefined, counter: string, runs: number): Aim | undefined {
+export function nextTargetState(
+  last: TargetState | undefined,
+  counter: string,
+  runs: number,
+): TargetState | undefined {
   // Whether the stale cache does harm depends on the seed's actions, so each seed gets one attempt.
   if (isStuckCounter(counter)) return last || runs >= 2 * reachedEnough ? undefined : { counter, attempt: 1 }
   if (runs >= reachedEnough) return undefined
