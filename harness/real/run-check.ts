@@ -65,10 +65,7 @@ export async function runCheck(
   const sampler = new Sampler(clock, subject)
   const done = new AbortController()
   const sampling = sampler.run(done.signal)
-  const logs = (): readonly string[] =>
-    members.flatMap((member) =>
-      lastLines(platform.files, subject.logFileOf(member), logLinesMax).map((line) => `${member} ${line}`),
-    )
+  const logs = (): readonly string[] => lastLogLines(platform, subject)
   const recordWhenReady = async () => {
     while (
       !plan.signal.aborted &&
@@ -126,18 +123,17 @@ export async function runCheck(
   }
 }
 
-/** Ends early once a violation is certain, so that the members' last log lines show the violation. */
-async function record(
-  { clock, random }: CheckPlatform,
-  subject: CheckSubject,
-  sampler: Sampler,
-  plan: CheckPlan,
-) {
+function lastLogLines({ files }: CheckPlatform, subject: CheckSubject): readonly string[] {
+  return subject.members.flatMap((member) =>
+    lastLines(files, subject.logFileOf(member), logLinesMax).map((line) => `${member} ${line}`),
+  )
+}
+
+function workloadOf(clock: Clock, subject: CheckSubject, plan: CheckPlan, prefix: string): StoreWorkload {
   const { members, isShared } = subject
   const { clients, timeMs } = plan
-  const prefix = `/skedia/check/${uuid(random).slice(0, 8)}/`
   const pauseMs = Math.max(15, ((clients + members.length) * timeMs) / iterationsMax)
-  const workload = new StoreWorkload({
+  return new StoreWorkload({
     clock,
     random: seededRandom(BigInt(plan.seed)),
     members,
@@ -151,6 +147,19 @@ async function record(
     compactEveryMs: subject.isCompacted ? 3_000 : undefined,
     timeoutMs: 2_000,
   })
+}
+
+/** Ends early once a violation is certain, so that the members' last log lines show the violation. */
+async function record(
+  { clock, random }: CheckPlatform,
+  subject: CheckSubject,
+  sampler: Sampler,
+  plan: CheckPlan,
+) {
+  const { members, isShared } = subject
+  const { timeMs } = plan
+  const prefix = `/skedia/check/${uuid(random).slice(0, 8)}/`
+  const workload = workloadOf(clock, subject, plan, prefix)
   const faults = planFaults({ ...plan, members })
   const plannedCount = faults.firstRound.length + faults.sequences.length + faults.rest.length
   const startMs = clock.monotonicMs()

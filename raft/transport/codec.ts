@@ -236,6 +236,15 @@ function decodeRareMessage(f: readonly unknown[], envelope: MessageEnvelope): Wi
         term: sent,
         meta: { index: index(f[2]), term: term(f[3]), confState: decodeConfState(f[4]) },
       }
+    default:
+      return decodeDriverMessage(f, envelope)
+  }
+}
+
+/** The messages that the driver handles itself, and that never reach Raft's core. */
+function decodeDriverMessage(f: readonly unknown[], envelope: MessageEnvelope): WireMessage {
+  const { from, to, term: sent } = envelope
+  switch (f[0]) {
     case 13:
       return { type: 'forward', from, to, term: sent, requestId: expectNumber(f[2]), data: expectBytes(f[3]) }
     case 14:
