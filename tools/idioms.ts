@@ -26,8 +26,7 @@ function adviceFor(node: ts.Node, checker: ts.TypeChecker): string | undefined {
     return 'several values in one statement: write a statement for each'
   if (isNeedlessCondition(node, checker)) return 'every stored object has this field: remove the `?.` or `??`'
   if (!ts.isCallExpression(node)) return undefined
-  if (hasSharedTestOptions(node))
-    return "tap's --grep changes a test's options: pass a copy, as in { ...options }"
+  if (hasSharedTestOptions(node)) return "tap's --grep changes a test's options: pass a copy of them"
   if (ts.isIdentifier(node.expression) && node.expression.text === 'Object')
     return 'Object(value) switches off type checking: use messageOf, codeOf or propertiesOf'
   if (isFilteringFlatMap(node, checker)) return 'flatMap as a filter: use filter and map, or a loop'

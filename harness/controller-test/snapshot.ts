@@ -4,7 +4,7 @@ import { isPodReady } from '../../lib/api/core/pod-conditions.ts'
 import { canonicalJson, fieldOf, isArray, isObject, trusted } from '../../lib/api/meta/json.ts'
 import { parseQuantity, toNumber } from '../../lib/api/meta/quantity.ts'
 import { localPortAnnotation } from '../../apiserver/webhooks/service-address.ts'
-import type { Pod } from '../../lib/api/persisted.ts'
+import type { Pod } from '../../lib/api/types.ts'
 import { type ApiObject, objectKey } from '../../lib/client/index.ts'
 import {
   conflictAnnotation,
@@ -180,7 +180,7 @@ function withoutNodeDetails(object: ApiObject): object {
   if (object.kind !== 'Pod') return object
   const pod = trusted<Pod>(object)
   const annotations = { ...pod.metadata.annotations, 'skedia.dev/nodes-considered': undefined }
-  const status = { phase: pod.status.phase, ready: isPodReady(pod) }
+  const status = { phase: pod.status?.phase, ready: isPodReady(pod) }
   return { metadata: { ...pod.metadata, annotations }, spec: { ...pod.spec, nodeName: undefined }, status }
 }
 

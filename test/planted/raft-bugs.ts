@@ -156,8 +156,8 @@ export const raftBugs: readonly SourcePatch[] = [
   {
     name: 'learners-count-for-a-commit',
     file: 'raft/quorum/joint.ts',
-    find: 'majority.committedIndex(conf.voters,',
-    replace: 'majority.committedIndex([...conf.voters, ...conf.learners],',
+    find: 'majority.highestMatchedIndex(conf.voters,',
+    replace: 'majority.highestMatchedIndex([...conf.voters, ...conf.learners],',
   },
   {
     name: 'a-snapshots-membership-is-ignored',

@@ -3,7 +3,7 @@
  * changes at new revisions. What describes the running processes stays as it is. Pure.
  */
 import { trusted } from '../../../lib/api/meta/json.ts'
-import type { Node, Pod } from '../../../lib/api/persisted.ts'
+import type { Node, Pod } from '../../../lib/api/types.ts'
 import { Slice, type Sliced } from '../../../lib/platform/async/slices.ts'
 import type { KeyValues } from '../../../store/index.ts'
 
@@ -39,7 +39,7 @@ export function restoredOf(saved: KeyValues): Map<string, Uint8Array> {
 /** The same objects without the pods that mount a claim. */
 export function* withoutClaimUsers(objects: KeyValues): Sliced<KeyValues> {
   const mountsClaim = (value: Uint8Array) =>
-    parse<Pod>(value)?.spec.volumes?.some((volume) => volume.persistentVolumeClaim ?? volume.ephemeral)
+    parse<Pod>(value)?.spec?.volumes?.some((volume) => volume.persistentVolumeClaim ?? volume.ephemeral)
   const others = new Map(objects)
   yield* forEach(
     objects,
@@ -121,8 +121,8 @@ function* withRunningParts(current: KeyValues, saved: KeyValues, newUid: () => s
 
 function nodeAfterReset(live: Node, old: Node): Node {
   const { labels, annotations } = old.metadata
-  const { taints, unschedulable } = old.spec
-  const { capacity, allocatable } = old.status
+  const { taints, unschedulable } = old.spec ?? {}
+  const { capacity, allocatable } = old.status ?? {}
   return {
     ...live,
     metadata: { ...live.metadata, labels, annotations },
@@ -134,14 +134,14 @@ function nodeAfterReset(live: Node, old: Node): Node {
 /** A kubelet never runs one uid twice, so a pod that has ended or changed comes back as a new one. */
 function podAfterReset(live: Pod | undefined, old: Pod, newUid: () => string): Pod {
   const hasEnded = ({ metadata, status }: Pod) =>
-    metadata.deletionTimestamp !== undefined || status.phase === 'Succeeded' || status.phase === 'Failed'
+    metadata.deletionTimestamp !== undefined || status?.phase === 'Succeeded' || status?.phase === 'Failed'
   if (hasEnded(old)) return old
   const isSame = live && !hasEnded(live) && JSON.stringify(live.spec) === JSON.stringify(old.spec)
   const { labels, annotations, ownerReferences, finalizers } = old.metadata
   if (isSame)
     return { ...live, metadata: { ...live.metadata, labels, annotations, ownerReferences, finalizers } }
-  const conditions = old.status.conditions?.filter(({ type }) => type === 'PodScheduled')
-  const { qosClass, resourceClaimStatuses } = old.status
+  const conditions = old.status?.conditions?.filter(({ type }) => type === 'PodScheduled')
+  const { qosClass, resourceClaimStatuses } = old.status ?? {}
   const status = { phase: 'Pending', conditions, qosClass, resourceClaimStatuses }
   return { ...old, metadata: { ...old.metadata, uid: newUid() }, status }
 }
