@@ -57,7 +57,11 @@ interface Program {
 }
 
 export interface MemoryHooks {
-  /** Compacts the log and the store's history early, so that a long run needs little memory. */
+  /**
+   * Compacts the log and the store's history early, so that a long run needs little memory. An apiserver
+   * compacts only after two intervals, so the interval must be much shorter than the time between its
+   * restarts.
+   */
   readonly hasShortHistory?: boolean
   /** Can give apiservers access to the real network. */
   readonly apiserverNetwork?: (inner: Network) => Network
@@ -135,7 +139,7 @@ export class MemoryCluster {
         const network = hooks.apiserverNetwork?.(platform.network) ?? platform.network
         this.#lastApiserver = await components.startSimApiserver(
           { ...platform, network },
-          { name, store, features, ...(hooks.hasShortHistory && { compactionIntervalMs: 30_000 }) },
+          { name, store, features, ...(hooks.hasShortHistory && { compactionIntervalMs: 10_000 }) },
           keyName,
         )
         return this.#lastApiserver

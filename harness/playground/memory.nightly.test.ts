@@ -55,3 +55,28 @@ t.test('memory stays bounded in an hour with faults', { timeout }, async (t) => 
     verdict: { violation: null },
   })
 })
+
+t.test('history is compacted although no apiserver runs for a minute', { timeout }, async (t) => {
+  const session = new Session({ seed: 1, machines: 3 })
+  session.start()
+  const roundUs = minuteUs / 3
+  await session.advance({ untilUs: roundUs, actions: openingActions(3) })
+  const samples: number[] = []
+  for (let round = 1; round <= 48; round += 1) {
+    const atUs = round * roundUs
+    const actions: readonly TimedAction[] = [
+      { atUs, type: 'command', command: { action: 'power-off', target: `n${(round % 3) + 1}` } },
+      { atUs: atUs + roundUs / 2, type: 'command', command: { action: 'heal-all' } },
+    ]
+    const { failure } = await session.advance({ untilUs: atUs + roundUs, actions })
+    if (failure !== undefined) throw new Error(failure)
+    await session.view(false)
+    collectGarbage()
+    collectGarbage()
+    samples.push(Math.round(process.memoryUsage().arrayBuffers / 2 ** 20))
+  }
+  const early = Math.min(...samples.slice(6, 18))
+  const late = Math.min(...samples.slice(-12))
+  t.comment(`note: buffers need at least ${early} MiB at first, and ${late} MiB after 12 minutes`)
+  t.ok(late < 1.5 * early)
+})
