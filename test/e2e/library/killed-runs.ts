@@ -48,7 +48,8 @@ export async function checkKilledRuns(t: Test, options: ClusterOptions): Promise
     let own: string | undefined
     while (run.exitCode === null && !(own && isReached(`${temporary}/${own}`, isClosing))) {
       await delay(1)
-      own ??= namesIn(temporary).find((name) => !left.includes(name))
+      // The directory is renamed just after its creation, so the first name that appears may not last.
+      own = namesIn(temporary).find((name) => !left.includes(name)) ?? own
     }
     t.notOk(run.exitCode, `a run gets as far as: ${step}`)
     if (run.exitCode === null && run.pid !== undefined) killTree(run.pid)
