@@ -109,7 +109,7 @@ function* withRunningParts(current: KeyValues, saved: KeyValues, newUid: () => s
     if (old === undefined) return
     const pod = podAfterReset(parse<Pod>(current.get(key)), old, newUid)
     wanted.set(key, encode(pod))
-    if (pod.metadata.uid !== old.metadata.uid) renamed.set(`${old.metadata.uid}`, `${pod.metadata.uid}`)
+    if (pod.metadata?.uid !== old.metadata?.uid) renamed.set(`${old.metadata?.uid}`, `${pod.metadata?.uid}`)
   })
   // Claims and EndpointSlices refer to pods by uid.
   const rename = (value: Uint8Array) =>
@@ -120,7 +120,7 @@ function* withRunningParts(current: KeyValues, saved: KeyValues, newUid: () => s
 }
 
 function nodeAfterReset(live: Node, old: Node): Node {
-  const { labels, annotations } = old.metadata
+  const { labels, annotations } = old.metadata ?? {}
   const { taints, unschedulable } = old.spec ?? {}
   const { capacity, allocatable } = old.status ?? {}
   return {
@@ -134,10 +134,10 @@ function nodeAfterReset(live: Node, old: Node): Node {
 /** A kubelet never runs one uid twice, so a pod that has ended or changed comes back as a new one. */
 function podAfterReset(live: Pod | undefined, old: Pod, newUid: () => string): Pod {
   const hasEnded = ({ metadata, status }: Pod) =>
-    metadata.deletionTimestamp !== undefined || status?.phase === 'Succeeded' || status?.phase === 'Failed'
+    metadata?.deletionTimestamp !== undefined || status?.phase === 'Succeeded' || status?.phase === 'Failed'
   if (hasEnded(old)) return old
   const isSame = live && !hasEnded(live) && JSON.stringify(live.spec) === JSON.stringify(old.spec)
-  const { labels, annotations, ownerReferences, finalizers } = old.metadata
+  const { labels, annotations, ownerReferences, finalizers } = old.metadata ?? {}
   if (isSame)
     return { ...live, metadata: { ...live.metadata, labels, annotations, ownerReferences, finalizers } }
   const conditions = old.status?.conditions?.filter(({ type }) => type === 'PodScheduled')
@@ -148,7 +148,7 @@ function podAfterReset(live: Pod | undefined, old: Pod, newUid: () => string): P
 
 /** Undefined for an encrypted object. */
 function uidOf(value: Uint8Array): string | undefined {
-  return parse<Pod>(value)?.metadata.uid
+  return parse<Pod>(value)?.metadata?.uid
 }
 
 function isJson(value: Uint8Array | undefined): value is Uint8Array {
