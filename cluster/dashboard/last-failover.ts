@@ -1,7 +1,8 @@
 /**
- * Chooses the figure of "Last failover". One fault can have several figures: a command's measurement, the
- * pause of the test traffic, and the recorded elections of the store and of each Lease. The command's figure
- * is preferred, because the user has just read it. Otherwise the figure lasts until the last election.
+ * Chooses the duration that "Last failover" shows. One fault can have several durations: the one that a
+ * command measured, the pause of the test traffic, and those of the recorded elections of the store and of
+ * each Lease. The command's is preferred, because the user has just read it. Otherwise the duration runs
+ * until the end of the last election.
  */
 import { describePhases, type TracedFailover, takeoverMsOf } from '../../lib/trace/failovers.ts'
 import type { TimeSpan } from '../../lib/trace/trace.ts'
@@ -13,7 +14,7 @@ export interface Headline extends TimeSpan {
   /** The fault, or the old and the new leader. */
   readonly subject: string
   readonly figure: string
-  /** The event with which the figure ends. */
+  /** The event at which the duration ends. */
   readonly until: string
   readonly cost: string
   readonly hasLostWrites: boolean

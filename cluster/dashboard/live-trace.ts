@@ -5,7 +5,10 @@ import type { Trace } from '../../lib/trace/trace.ts'
 import { shortNameOf } from './phrases.ts'
 import type { DashboardFrame } from './protocol.ts'
 
-/** The test writes become operations. For a member that records nothing, as in etcd, polls become events. */
+/**
+ * Turns the test writes into operations of the trace. If a member records no events, as an etcd member does
+ * not, its polled states become events.
+ */
 export function liveTrace(recorded: Trace, frames: readonly DashboardFrame[]): Trace {
   const recording = new Set(
     recorded.events.filter(({ type }) => type === 'raft').map(({ process }) => process),

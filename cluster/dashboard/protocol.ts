@@ -61,9 +61,11 @@ export interface DashboardFrame {
   readonly faults: readonly DisplayedFault[]
   readonly traffic: TrafficReport
   readonly failover: ObservedFailover | null
-  /** What the processes have recorded, also while there was no viewer. */
+  /**
+   * The elections that the processes have recorded, including those that happened while there was no viewer.
+   */
   readonly elections?: {
-    /** Changes with the response to `GET /trace`. */
+    /** Changes whenever the response to `GET /trace` does. */
     readonly version: string
     /** The store's last failover. */
     readonly last?: RecordedFailover | undefined
@@ -122,7 +124,10 @@ export interface ApiserverCache {
   readonly apiserver: string
   /** The revision of its Lease cache, or null if the apiserver is unresponsive. */
   readonly revision: number | null
-  /** 0 if the cache had the store's newest Lease at the last poll; otherwise the time since it last did. */
+  /**
+   * 0 if the cache had the store's newest Lease at the last poll. Otherwise, the time since the cache was
+   * last up to date.
+   */
   readonly staleMs: number
 }
 

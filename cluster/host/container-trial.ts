@@ -1,6 +1,7 @@
 /**
- * Tries what real containers need, in network and mount namespaces that end with the trial. That a program
- * exists says little: a capability, a kernel module or a writable /proc/sys may still be missing.
+ * Tests whether real containers can run, by trying each thing that they need in temporary network and mount
+ * namespaces. It is not enough that the programs exist: a capability, a kernel module or a writable /proc/sys
+ * may still be missing.
  */
 import { CliError } from '../../lib/component/cli-error.ts'
 import { findCniPlugin, hasProgram } from '../../lib/platform/host/programs.ts'
@@ -88,7 +89,8 @@ export async function tryContainers(
     ...containerSteps(dir, isNamespaced),
   ]
   const script = steps.map((step, index) => `echo ${index}\n{\n${step.script}\n} >/dev/null`).join('\n')
-  // Ctrl-C must not make the trial fail, or the cluster would keep simulated pods.
+  // Ignore signals. If Ctrl-C made the trial fail, the cluster would be defined with simulated pods, and
+  // would keep them.
   const command: ToolCommand = ['unshare', '--net', '--mount', 'sh', '-ec', `trap '' INT HUP TERM\n${script}`]
   try {
     const { code, stdout, stderr } = await (isRoot
@@ -209,9 +211,10 @@ function containerSteps(dir: string, isNamespaced: boolean): readonly Step[] {
     },
     {
       reason: 'runc cannot start a container',
-      // The trial has no image, so the container's command is an empty file. When the kernel rejects that,
-      // runc has done all its work. Inside another container with cgroup v2, runc must stay out of the
-      // cgroups: it would enable controllers before the kubelet has moved the root cgroup's processes.
+      // The trial has no image, so the container's command is an empty file. By the time the kernel refuses
+      // to execute that file, runc has done all its work. Inside another container with cgroup v2, runc must
+      // stay out of the cgroups: it would enable controllers before the kubelet has moved the root cgroup's
+      // processes.
       script: `if [ -w /sys/fs/cgroup/cgroup.type ]; then
           mount -n -o remount,bind,ro /sys/fs/cgroup; group=; set -- --rootless=true
         fi

@@ -23,7 +23,7 @@ const pollMs = 5
 const waitMaxMs = 5_000
 
 /**
- * Records the running children. Those in `known` are not looked up again, as a lookup is slow without
+ * Records the running children. Those in `known` are not looked up again, because a lookup is slow without
  * `/proc`.
  */
 export function recordChildren(

@@ -1,16 +1,19 @@
 /**
- * What belongs to a cluster. Every command asks here before it signals a process or removes something.
+ * Decides which processes and kernel objects belong to a cluster. Every command asks here before it signals a
+ * process or removes something.
  *
- * A cluster is its directory, and not its name or id, because a copy, an unpacked archive and a clone of the
- * disk have those too. They also have the original's records of pids. So:
+ * A cluster is identified by its directory. Its name and id are not enough, because a copy, an unpacked
+ * archive or a clone of the disk has the same name and id, and also has the original's records of pids. The
+ * rules are:
  *
  * - The recorded processes belong to the *home*: the directory that was last locked with these records.
  *   `run/home.json` has its path, device and inode, so a link or a renamed directory is still the home.
  * - A child of the supervisor also belongs to the directory that its label names.
  * - The cgroups, links, namespaces and rules of real nodes are named after the id. They belong to the
- *   directory that last started the nodes, which `/run/skedia-<id>.json` names. A reboot erases both.
+ *   directory that last started the nodes, which `/run/skedia-<id>.json` names. A reboot erases both that
+ *   file and the nodes.
  *
- * A copy becomes a home or takes the nodes when it is started, but never while their former owner runs.
+ * Starting a copy makes it the home, or the owner of the nodes, but never while the former owner runs.
  * Temporary directories have their own rule, in `lib/platform/node/owned-directories.ts`.
  */
 import { readStoredPods } from '../../kubelet/state/stored-pods.ts'
@@ -24,7 +27,7 @@ import { type ClusterFile, clusterPaths, readClusterFile } from '../definition/c
 
 type OwnershipPlatform = Pick<Platform, 'files' | 'processes'>
 
-/** Simulations have no devices, and releases up to 0.9.0 recorded only the path. */
+/** `device` and `inode` are absent in simulations, and in the records of releases up to 0.9.0. */
 interface DirectoryIdentity {
   readonly path: string
   readonly device?: number | undefined
@@ -46,7 +49,7 @@ export interface RecordedChild extends RecordedProcess {
   readonly name: string
 }
 
-/** Another directory that owns something which this one refers to. */
+/** Another directory that owns processes or nodes which this directory's files refer to. */
 export interface OtherOwner {
   readonly dir: string
   /** Its running processes, as far as they are known. */
@@ -58,12 +61,14 @@ interface ClusterDirectory {
   readonly cluster: ClusterFile
 }
 
-/** Whether the pids in the files of `dir` are its own. */
+/**
+ * Whether the pids that are recorded in `dir` belong to this directory, and not to the original of a copy.
+ */
 export function ownsRecordedProcesses(files: Files, dir: string): boolean {
   return originalOf(files, dir) === undefined
 }
 
-/** If `dir` is a copy of a cluster whose recorded processes still run, the original. */
+/** Returns the original if `dir` is a copy of a cluster whose recorded processes still run. */
 export function findRunningOriginal(platform: OwnershipPlatform, dir: string): OtherOwner | undefined {
   const original = originalOf(platform.files, dir)
   if (original === undefined) return undefined
@@ -71,7 +76,10 @@ export function findRunningOriginal(platform: OwnershipPlatform, dir: string): O
   return pids.length > 0 ? { dir: original.path, pids } : undefined
 }
 
-/** Makes `dir` the home. The caller has its lock, and has found no running original. */
+/**
+ * Makes `dir` the home. The caller must hold the directory's lock, and must have checked that no original is
+ * running.
+ */
 export function recordHome(files: Files, dir: string): void {
   const own = identify(files, dir)
   const original = originalOf(files, dir)
@@ -80,12 +88,15 @@ export function recordHome(files: Files, dir: string): void {
   writeJson(files, homePath(dir), { ...own, copyId })
 }
 
-/** Undefined unless the cluster was started as a copy of one that existed. */
+/** The id that distinguishes a copy from its original. Undefined unless the cluster was started as a copy. */
 export function copyIdOf(files: Files, dir: string): string | undefined {
   return readJson<Home>(files, homePath(dir))?.copyId
 }
 
-/** Undefined if the pods, cgroups and network that the cluster's files name are its own, or nobody's. */
+/**
+ * Returns the other directory that owns the pods, cgroups and network which the cluster's files name.
+ * Undefined if they belong to this directory, or to none.
+ */
 export function findNodesOwner(platform: OwnershipPlatform, found: ClusterDirectory): OtherOwner | undefined {
   const { files } = platform
   const { cluster, dir } = found
@@ -100,7 +111,7 @@ export function findNodesOwner(platform: OwnershipPlatform, found: ClusterDirect
   return { dir: owner.path, pids: recordedPids(platform, owner.path) }
 }
 
-/** Makes this directory the owner of the cluster's nodes. @throws CliError if another one runs them */
+/** Makes this directory the owner of the cluster's nodes. @throws CliError if another directory runs them */
 export function claimNodes(platform: OwnershipPlatform, found: ClusterDirectory): void {
   const { files } = platform
   if (!hasNodesOnHost(found.cluster)) return
@@ -129,7 +140,10 @@ export function runsElsewhere(files: Files, dir: string, owner: OtherOwner): Cli
   })
 }
 
-/** A full or read-only disk keeps a child out of the record, so each also carries this label. */
+/**
+ * The label that each child carries. It identifies a child that could not be recorded because the disk was
+ * full or read-only.
+ */
 export function childLabel(clusterId: string, dir: string, name: string): string {
   return `${clusterId}:${name}:${dir}`
 }
@@ -139,7 +153,7 @@ export function findLabelledChildren(platform: OwnershipPlatform, dir: string): 
   return labelledChildren(platform, dir).filter(({ isOwn }) => isOwn)
 }
 
-/** The entries of `run/processes.json` that still run. They are an original's if `dir` is a copy. */
+/** The processes in `run/processes.json` that still run. If `dir` is a copy, they belong to the original. */
 export function readRunningChildren(platform: OwnershipPlatform, dir: string): readonly RecordedChild[] {
   // If a crash has truncated the file, the members' own locks still protect their data.
   const children = readJson<readonly RecordedChild[]>(platform.files, clusterPaths(dir).children)
@@ -159,7 +173,8 @@ export function findLockHolder(platform: OwnershipPlatform, dir: string): Record
 function originalOf(files: Files, dir: string): DirectoryIdentity | undefined {
   const home = readJson<Home>(files, homePath(dir))
   if (home !== undefined) return isAt(files, home, dir) ? undefined : home
-  // With only a path, a renamed directory can be told from a copy only by the absence of the original.
+  // Only the path is known here. `dir` is a copy if the same cluster still exists at that path, and was
+  // renamed if not.
   const path = lastStartPath(files, dir)
   if (path === undefined || !holdsSameCluster(files, path, dir)) return undefined
   const original = identify(files, path)
@@ -227,8 +242,9 @@ function isRunning<T extends RecordedProcess>(
 }
 
 /**
- * An equal path is enough, because processes reach their files by path, and some file systems renumber their
- * inodes. An equal inode is not, because a clone of a disk keeps the numbers.
+ * Whether `identity` refers to `dir`. An equal path is enough, because processes reach their files by path,
+ * and some file systems renumber their inodes. An equal inode is not enough without an equal device, because
+ * a clone of a disk keeps the inode numbers.
  */
 function isAt(files: Files, identity: DirectoryIdentity, dir: string): boolean {
   if (identity.path === dir) return true
@@ -247,7 +263,10 @@ function identify(files: Files, dir: string): DirectoryIdentity {
   }
 }
 
-/** The nodes of a rootless cluster are in namespaces that only its recorded processes lead to. */
+/**
+ * Whether the cluster's nodes are in the host's namespaces. Those of a rootless cluster are in private
+ * namespaces, which can be reached only through its recorded processes.
+ */
 function hasNodesOnHost(cluster: ClusterFile): boolean {
   return cluster.network !== undefined && !cluster.runtime.rootless
 }
@@ -281,7 +300,7 @@ function readJson<T>(files: Files, path: string): T | undefined {
   }
 }
 
-/** An unchanged record needs no space on a full disk. */
+/** Skips the write if the record is unchanged, so that it also succeeds on a full disk. */
 function writeJson(files: Files, path: string, home: Home): void {
   const text = `${JSON.stringify(home)}\n`
   if (readOptional(files, path) !== text) files.write(path, text)

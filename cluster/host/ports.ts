@@ -76,11 +76,11 @@ export async function holderOf(processes: Processes, port: number): Promise<stri
 export async function chooseBasePort(
   platform: PortPlatform,
   options: {
-    /** If the user chose it, a conflict is an error. */
+    /** The base port that the user chose. If it is set, a conflict is an error. */
     readonly requested: number | undefined
     /** The ports of other clusters. */
     readonly reserved: ReadonlySet<number>
-    /** The ports of a cluster at that base. */
+    /** Returns the ports that the cluster would use with this base port. */
     readonly plan: (basePort: number) => readonly LabelledPort[]
   },
 ): Promise<{ readonly basePort: number; readonly conflict: PortHolder | undefined }> {

@@ -74,7 +74,8 @@ export async function chooseRuntime(
 }
 
 /**
- * Empty if this user can run real containers whose files are in the existing directory `dir`.
+ * Returns the reasons why this user cannot run real containers whose files are in the existing directory
+ * `dir`.
  * @param scratch where the trial may create files
  */
 export async function findObstacles(
@@ -90,7 +91,9 @@ export async function findObstacles(
   return [{ reason, fix: program ? reinstall(shell, platform.files, program) : fix }]
 }
 
-/** A cluster that already uses real containers does not wait for the trial again. */
+/**
+ * A quicker check than `findObstacles`, for a cluster that already uses real containers. It skips the trial.
+ */
 async function findObstaclesToRestart(
   shell: Shell,
   platform: NetworkPlatform,
@@ -144,7 +147,7 @@ export function requireOpenFiles(files: Files): void {
   })
 }
 
-/** Features of real containers that lack a program. */
+/** The optional features of real containers for which a program is missing. */
 export function findMissingFeatures(shell: Shell, files: Files): readonly MissingPrerequisite[] {
   const missing = missingPrograms(files, shell.env, 'feature').map((program) => ({
     reason: `${program.name === 'busybox' ? 'a static busybox' : program.name} is missing, needed for ${program.purpose}`,

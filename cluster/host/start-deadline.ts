@@ -8,7 +8,10 @@ interface DeadlinePlatform {
   readonly processes: Pick<Processes, 'find'>
 }
 
-/** At most this much busy time is excused, so the wait for a process that never stops computing ends. */
+/**
+ * At most this much busy time is left out of the count, so that the wait also ends for a process that never
+ * stops computing.
+ */
 const busyMaxMs = 300_000
 
 /**
@@ -31,10 +34,10 @@ export function startDeadline(
 }
 
 /**
- * Time does not count while one of the processes runs, or waits for a CPU or its disk. The caller cannot
- * infer their wait from its own slowdown, because the kernel prefers a mostly idle process such as the
+ * A stopwatch that stops while one of the processes runs, or waits for a CPU or its disk. The caller cannot
+ * infer those waits from its own slowdown, because the kernel prefers a mostly idle process such as the
  * caller.
- * @returns a function to poll with the current pids, which tells the time that has counted
+ * @returns a function to poll with the current pids, which returns the time counted so far
  */
 export function idleStopwatch({ clock, processes }: DeadlinePlatform): (pids: readonly number[]) => number {
   const startMs = clock.monotonicMs()

@@ -25,7 +25,10 @@ export function sudoCommand(shell: Shell, args: readonly string[]): string {
   return ['sudo', ...preserve, ...[shell.nodePath, shell.entry, ...args].map(quoted)].join(' ')
 }
 
-/** The first of the canonical `path` and its ancestors whose entries a user other than root can replace. */
+/**
+ * Searches the canonical `path` and its ancestors for a directory whose entries a user other than root can
+ * replace, and returns the first.
+ */
 export function untrustedAncestorOf(files: Files, path: string): string | undefined {
   for (let ancestor = path; ancestor !== ''; ancestor = ancestor.slice(0, ancestor.lastIndexOf('/'))) {
     const { uid = 0, mode = 0 } = files.stat(ancestor) ?? {}

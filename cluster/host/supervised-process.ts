@@ -65,7 +65,9 @@ export interface SupervisedOptions {
   readonly processes: Processes
   /** Called after every change of pid or phase. */
   readonly onChange: () => void
-  /** Called at the moment of the signal, so that the record of elections has causes before their effects. */
+  /**
+   * Called when the signal is sent, so that the record of elections shows a kill or pause before its effects.
+   */
   readonly onStatus?: (status: ProcessStatusEvent['status']) => void
   readonly onUnexpectedExit: (reason: string, restartMs: number) => void
 }
@@ -82,7 +84,9 @@ export class SupervisedProcess {
   #failuresInRow = 0
   #lastExit: string | undefined
   #startedMs: number | undefined
-  /** On the wall clock: the latest start, and the first of the runs that have failed in a row. */
+  /**
+   * The wall times of the latest start, and of the start of the first run in the current series of failures.
+   */
   #wallStartsMs = { latest: 0, firstFailed: 0 }
   #timer: Timer | undefined
   #starting: Promise<void> | undefined

@@ -14,7 +14,10 @@ import { readControlFile } from '../state/directory/control-file.ts'
 import { readIndex } from '../state/directory/location.ts'
 import { purge, stopCluster } from './teardown.ts'
 
-/** A failure is only reported, because a new cluster avoids the ports and addresses of one that remains. */
+/**
+ * A failure is reported and not thrown, because a new cluster avoids the ports and addresses of a cluster
+ * that remains.
+ */
 export async function removeAbandonedClusters(platform: Platform, shell: Shell): Promise<void> {
   const { files } = platform
   const temporary = listOwnedDirectories()
@@ -40,7 +43,10 @@ export async function removeAbandonedClusters(platform: Platform, shell: Shell):
   }
 }
 
-/** Whether a cluster of release 0.9.0 or older is where it last ran, and nobody has started it again. */
+/**
+ * Whether a cluster of release 0.9.0 or older is still in the directory where it last ran, and has no running
+ * supervisor.
+ */
 function isUntouched(platform: Platform, dir: string): boolean {
   return lastStartPath(platform.files, dir) === dir && readControlFile(platform, dir) === undefined
 }

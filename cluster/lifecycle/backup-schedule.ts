@@ -65,7 +65,8 @@ export function scheduleBackups(managed: ManagedCluster): void {
       await run('skedia backup', shell.nodePath, [shell.entry, 'backup', path, '--dir', dir, '--json']).catch(
         (error: unknown) => {
           failure = { error, untilMs: clock.monotonicMs() + backoff.nextMs() }
-          // The new backup would have replaced the oldest one, whose space it may need.
+          // If the disk is full, delete the oldest backup now. The new backup would have replaced it, and may
+          // need its space.
           const kept = Math.max(1, schedule.keep - 1)
           if (error instanceof CommandFailed && error.isDiskFull)
             for (const old of existing().slice(0, -kept)) files.remove(old)
@@ -88,7 +89,10 @@ export function scheduleBackups(managed: ManagedCluster): void {
   )
 }
 
-/** The ids keep retention away from other clusters, and from a copy's original, in a shared directory. */
+/**
+ * The prefix of a backup's name. It contains the cluster's id and a copy's id, so that in a shared directory
+ * the retention never deletes the backups of another cluster, or of a copy's original.
+ */
 function namePrefixOf({ platform, cluster, dir }: ManagedCluster): string {
   const copyId = cluster.backups?.directory && copyIdOf(platform.files, dir)
   return `${cluster.name}-${cluster.id}${copyId ? `.${copyId}` : ''}-`

@@ -43,11 +43,11 @@ export interface StartupStep {
 }
 
 export interface BringUpOptions extends PreflightOptions, Omit<ServicesOptions, 'platform'> {
-  /** For each wait. */
+  /** The timeout of each wait. */
   readonly timeoutMs: number
   /** On a slow machine, the wait for Ready may exceed `timeoutMs`. */
   readonly canExtendTimeout?: boolean
-  /** For each step of an upgrade. Default: a limit that suits the step. */
+  /** The timeout of each step of an upgrade. Default: a limit that suits the step. */
   readonly stepTimeoutMs?: number | undefined
   /** A watchdog will adopt the processes if this supervisor dies. */
   readonly hasWatchdog?: boolean | undefined
@@ -59,10 +59,13 @@ export interface RunningCluster extends Services {
   readonly dir: string
   readonly supervisor: Supervisor
   readonly readiness: ClusterReadiness
-  /** At the end of startup. */
+  /** The status at the end of startup. */
   readonly status: ClusterStatus
   readonly readyMs: number
-  /** By role. Only after a start with `--advertise-address`, since they contain tokens. */
+  /**
+   * The join command for each role. The commands contain tokens, so they are set only after a start with
+   * `--advertise-address`.
+   */
   readonly join?: Readonly<Record<MachineRole, string>> | undefined
   readonly limitations: readonly string[]
   /** The last logged error of each missing process. */
@@ -118,7 +121,8 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
           ensureAddons(api, cluster, { isStarting: true }),
         ).then(
           () => true,
-          // A final refusal must not hold up the start. `status` reports it as a problem.
+          // An add-on that the cluster's policies refuse must not hold up the start. `status` reports the
+          // refusal as a problem.
           (error: unknown) => error instanceof AddonRefused && error.isFinal,
         ),
       onStage: (name, detail) => steps.done(name, detail),
@@ -206,8 +210,8 @@ async function startProcesses(
     await (await import('../operations/rebuild/restore.ts')).readdressNodes(managed)
     platform.files.remove(paths.restoredNodes)
   }
-  // A joining member cannot start before the store has added it. If it has data, the store has done so, and
-  // the quorum may need it.
+  // A joining member cannot start before it has been added to the store. A member that has data has been
+  // added, and the quorum may need it.
   const joining = managed.cluster.membership?.joining
   const canStart = (name: string) => name !== joining || hasMemberData(platform, managed.dir, name)
   const gathersLeaders = isNew && managed.cluster.shape.hasMachines

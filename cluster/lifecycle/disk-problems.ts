@@ -16,7 +16,8 @@ export function diskProblems(
   const byDevice = new Map<number | undefined, readonly ReportedProblem[]>()
   for (const directory of directories) {
     const space = spaceAt(directory)
-    // One mount of a device can be read-only while another is not.
+    // One mount of a device can be read-only while another is not, so a read-only mount replaces the device's
+    // earlier result.
     const known = byDevice.get(space?.device)
     if (known === undefined || (known[0]?.code !== 'disk-failed' && space?.isReadOnly))
       byDevice.set(space?.device, problemsOf(space, quoted(directory)))

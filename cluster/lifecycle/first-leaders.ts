@@ -1,6 +1,7 @@
 /**
- * In a new cluster of local machines, one machine gets all three leaders. Its loss is the worst single
- * failure, and `skedia kill leader --power-off` should show that one. Nothing keeps them together later.
+ * Starts a new cluster of local machines so that one machine has all three leaders. The loss of that machine
+ * is the worst single failure, which is what `skedia kill leader --power-off` should demonstrate. Nothing
+ * keeps the leaders together later.
  */
 import { type Clock, sleep } from '../../lib/platform/clock.ts'
 import { processNumberOf, type ProcessSpec } from '../definition/cluster-file.ts'
@@ -15,8 +16,9 @@ export function isCandidate(spec: ProcessSpec): boolean {
 }
 
 /**
- * Starts the controller-manager and the scheduler beside the store's leader, and the others once those lead.
- * It starts all of them as soon as any process fails, or after `timeoutMs`. @throws the signal's reason
+ * Starts the controller-manager and the scheduler on the machine of the store's leader, and starts the other
+ * replicas once those two lead. All replicas are started at once if any process fails, or after `timeoutMs`.
+ * @throws the signal's reason
  */
 export async function startCandidates(
   clock: Clock,

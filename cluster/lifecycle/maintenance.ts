@@ -26,7 +26,10 @@ import { diskProblems } from './disk-problems.ts'
 const checkMs = 5_000
 const addonCheckMs = 30_000
 
-/** Call this as soon as the processes start. Some become ready only once an interrupted operation is done. */
+/**
+ * Resumes unfinished operations. Call this as soon as the processes start, because some of them become ready
+ * only after an interrupted operation has finished.
+ */
 export function resumeInBackground(managed: ManagedCluster): void {
   const { supervisor, journal, platform, paths } = managed
   const ownDirectories = () =>
@@ -112,7 +115,10 @@ export function startMaintenance(managed: ManagedCluster): void {
   scheduleBackups(managed)
 }
 
-/** The operations that the cluster's state calls for. A renewal includes any that is in the journal. */
+/**
+ * The operations that the cluster's state calls for. A new certificate renewal also covers the processes of a
+ * renewal that is already in the journal.
+ */
 function dueChanges(
   managed: ManagedCluster,
   faults: readonly CertificateFault[],

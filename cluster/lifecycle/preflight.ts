@@ -37,7 +37,7 @@ export interface PreflightOptions {
   readonly requested: UpOptions
   /** A verified backup to restore. */
   readonly backup?: Backup | undefined
-  /** `auto`, `runc` or `fake`. Default: as before. */
+  /** `auto`, `runc` or `fake`. Default: the runtime that the cluster already has. */
   readonly runtime: string | undefined
   readonly onNote: (note: string) => void
   readonly signal: AbortSignal
@@ -86,7 +86,7 @@ export async function defineCluster(
       )
     for (const command of before ? pendingNodeCommands(before, cluster) : [])
       options.onNote(`a registered node cannot make this change itself; run: ${command}`)
-    // This precedes the write of cluster.json, which is the only record of the old network.
+    // Do this before cluster.json is rewritten, because that file is the only record of the old network.
     if (existing?.network && JSON.stringify(existing.network) !== JSON.stringify(cluster.network))
       await removeOldNetwork(options, existing, cluster)
     return cluster
@@ -116,7 +116,10 @@ export async function defineCluster(
   return { cluster, existing }
 }
 
-/** A new store would start without this space, and then refuse every write. @throws CliError E_DISK_FULL */
+/**
+ * Checks the free space for a new store, which would otherwise start and then refuse every write.
+ * @throws CliError E_DISK_FULL
+ */
 function requireSpace({ spaceAt }: ClusterPlatform, { cluster, dir }: FoundCluster): void {
   const members = processesOfKind(cluster, 'store').length
   const neededMiB = reserveMiB + members * memberMiB
@@ -149,7 +152,8 @@ async function removeOldNetwork(
 }
 
 /**
- * Adds the settings of an upgrade that was committed and then interrupted, and checks that the data exists.
+ * Returns the definition of an existing cluster, including the settings of an upgrade that was committed and
+ * then interrupted. It also checks that the cluster's data exists.
  */
 function continued(
   { platform, dir }: PreflightOptions,
@@ -219,8 +223,8 @@ function requireNodes({ files }: ClusterPlatform, { cluster, dir }: FoundCluster
 }
 
 /**
- * A restore can replace a damaged `cluster.json`. If the backup is of this very cluster, its copy of the file
- * says which bridge, namespaces and ports are this directory's.
+ * Reads the existing `cluster.json`, which may be damaged if this is a restore. If the backup is of this same
+ * cluster, the backup's copy of the file says which bridge, namespaces and ports belong to this directory.
  */
 function readExisting({
   platform: { files },

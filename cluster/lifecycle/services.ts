@@ -12,8 +12,9 @@ import { type ControlPort, type ControlPortOptions, openControlPort } from './co
 import { openMetricsRelay } from '../supervisor/metrics-relay.ts'
 
 /**
- * These stop first, or kubelets would restart the containers and controllers would take the nodes for lost.
- * The other processes stop after the pods, which need them for DNS, the API and the published ports.
+ * These processes stop before the pods. Otherwise the kubelets would restart the containers, and the
+ * controllers would consider the nodes lost. The other processes stop after the pods, which need them for
+ * DNS, the API and the published ports.
  */
 const stoppedBeforePods: ReadonlySet<ProcessKind> = new Set(['kubelet', 'controller-manager', 'scheduler'])
 

@@ -71,7 +71,8 @@ export async function succeed(given: BringUpOptions, predecessor: Predecessor): 
   const options = { ...given, formerControl: predecessor.control }
   const { platform, shell, dir, onNote } = options
   const startMs = platform.clock.monotonicMs()
-  // An interrupted operation can continue only from a start with no process running, so adopt nothing.
+  // An interrupted operation can be continued only from a start at which no process runs, so adopt none of
+  // them.
   if (new Journal(platform, dir).entries().length > 0) {
     onNote('the supervisor died during an operation, so its watchdog restarts the cluster')
     return bringUp(options)
@@ -89,7 +90,7 @@ export async function succeed(given: BringUpOptions, predecessor: Predecessor): 
       ({ pid, phase, kind }) =>
         pid === child.pid && phase === 'running' && (kind !== 'kubelet' || hasSameProxy),
     )
-  // A child that is not in the record would exit by itself; see `adoption.ts`.
+  // Adopt only the recorded children. An unrecorded child would soon exit by itself; see `adoption.ts`.
   const children = findChildren(platform, dir, isKept)
   await killOrphans(platform, dir, ({ pid }) => !children.some((child) => child.pid === pid))
   await supervisor.adopt(
@@ -141,7 +142,8 @@ async function handOver(
     const attempt = { platform, dir, signal, timeoutMs, lock: openStoreLock(platform, managed, 'upgrade') }
     await runOperation(attempt, newEntry(intent), upgradeOperation({ managed, old, store, intent, onMoved }))
   } catch (cause) {
-    // The old supervisor has exited and this one runs every process, so it must go on despite the error.
+    // If the old supervisor has exited and this one runs every process, this one must go on despite the
+    // error.
     if (!old.isAlive() && managed.supervisor.views().every(({ phase }) => phase !== 'stopped')) return
     if (!(cause instanceof CliError)) throw cause
     throw new CliError({

@@ -31,8 +31,8 @@ const podsTimeoutMs = 150_000
 const pollMs = 20
 
 /**
- * Also cleans up after a supervisor that was killed. With `isPurge`, pods get no grace period. It leaves what
- * belongs to another directory with the same cluster id; see `ownership.ts`.
+ * Also cleans up after a supervisor that was killed. With `isPurge`, pods get no grace period. It does not
+ * touch what belongs to another directory with the same cluster id; see `ownership.ts`.
  */
 export async function stopCluster(platform: Platform, found: FoundCluster, isPurge: boolean): Promise<void> {
   const { dir } = found
@@ -48,7 +48,8 @@ export async function stopCluster(platform: Platform, found: FoundCluster, isPur
   }
   if (isClientCopy) return
   await awaitLockHolder(platform, found, isPurge)
-  // A supervisor has finished its start, or the watchdog has replaced one that had to be killed.
+  // A control file means that there is a new supervisor to stop: one that has just finished its start, or a
+  // watchdog that has replaced a killed one.
   if (readControlFile(platform, dir)) return stopCluster(platform, found, isPurge)
   await killOrphans(platform, dir)
   if (findNodesOwner(platform, found) === undefined) await (isPurge ? endPods : stopPods)(platform, found)
@@ -72,8 +73,9 @@ async function requestStop(platform: Platform, found: FoundCluster): Promise<num
 }
 
 /**
- * A supervisor has the lock and no control file while it starts, and while it waits for its pods to stop. Its
- * children are not orphans, and neither is the supervisor, although a former watchdog has a child's label.
+ * Waits for a supervisor that holds the lock but has no control file, as it does while it starts and while it
+ * waits for its pods to stop. Its children must not be killed as orphans meanwhile. Nor must the supervisor
+ * itself, which has a child's label if it used to be the watchdog.
  */
 async function awaitLockHolder(platform: Platform, found: FoundCluster, isPurge: boolean): Promise<void> {
   const hasNoControlFile = () => !platform.files.exists(clusterPaths(found.dir).control)
@@ -108,7 +110,10 @@ function watchProcess({ clock, processes }: Platform, pid: number) {
   return { waitWhile }
 }
 
-/** Says what `stopCluster` and `purge` leave to another directory, if they leave anything. */
+/**
+ * Describes what `stopCluster` and `purge` do not touch because it belongs to another directory, if there is
+ * any such thing.
+ */
 export function describeOtherOwner(platform: Platform, found: FoundCluster): string | undefined {
   const owner = findNodesOwner(platform, found)
   if (owner === undefined) return undefined
@@ -145,7 +150,8 @@ async function removeOwnNodes(platform: Platform, found: FoundCluster): Promise<
     releaseNodes(files, found.cluster)
     return leftovers
   }
-  // The mounts of an earlier run are this directory's own, unless a link leads to them.
+  // Mounts below the nodes' directories belong to this cluster, so unmount them. Do not follow a symbolic
+  // link, which may lead to another cluster.
   const { nodes } = clusterPaths(found.dir)
   if (files.stat(nodes)?.type === 'directory')
     for (const path of files.list(nodes).map((node) => `${nodes}/${node}`))

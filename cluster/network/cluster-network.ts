@@ -35,7 +35,7 @@ export interface RunningNetwork extends Component {
 const resyncMs = 10_000
 /**
  * The nftables tables of the cluster and its nodes are checked only once in this many rounds, because a
- * firewall neither edits those tables nor reaches into the nodes.
+ * firewall edits neither those tables nor anything in the nodes' namespaces.
  */
 const tableRounds = 3
 

@@ -1,11 +1,12 @@
 /**
- * The nftables rules with which a node loses the packets that faults forbid. Pure.
+ * The nftables rules that make a node lose the packets which an active fault blocks. Pure.
  *
- * A packet is judged after a Service's address has been translated, and before its source is masqueraded, so
- * the rules see both real ends. But it must not be dropped there. The kernel would discard the translation
- * with the flow's first packet, and each retransmission would choose an endpoint afresh until it found a
- * living one. A process of the node would also get EPERM. So the packet is only marked, and it is dropped as
- * it leaves its interface, after the node has done all that it would do for a packet that is lost in a cable.
+ * The rules examine a packet after a Service's address has been translated, and before its source is
+ * masqueraded, so that they see the real sender and receiver. But the packet must not be dropped at that
+ * point. The kernel would discard the translation together with the flow's first packet, so each
+ * retransmission would choose an endpoint afresh until it found a reachable one. A process on the node would
+ * also get EPERM. So the packet is only marked, and is dropped as it leaves its interface. By then the node
+ * has done everything that it would do for a packet that is lost on the wire.
  */
 import type { StoredPod } from '../../kubelet/state/stored-pods.ts'
 import { assertAllHandled, type WantedNetwork } from '../../lib/faults/active/wanted-state.ts'
@@ -110,7 +111,7 @@ export function partitionCounter(partition: Partition): string {
   return `partition ${hash}`
 }
 
-/** By counter, the packets in the output of `nft list`. */
+/** Parses the output of `nft list` into the number of packets of each counter. */
 export function countsIn(listing: string): ReadonlyMap<string, number> {
   const counts = new Map<string, number>()
   for (const [, packets, counter = ''] of listing.matchAll(/counter packets (\d+) .*comment "(.*)"/g))
@@ -119,9 +120,9 @@ export function countsIn(listing: string): ReadonlyMap<string, number> {
 }
 
 /**
- * The other rules recognize a pod by its addresses. These chains recognize it by its link, and judge the
- * packets that lack those addresses: link-local, broadcast and multicast packets, those of an address that
- * the pod has given itself, and those of other protocols than IP.
+ * The other rules recognize a pod by its addresses. These chains recognize it by its link, and handle the
+ * packets that lack those addresses: link-local, broadcast and multicast packets, packets with an address
+ * that the pod has given itself, and packets of protocols other than IP.
  */
 function strayPacketChains(
   pods: readonly LinkedPod[],
@@ -195,8 +196,8 @@ export function egressTable(devices: string): string {
 function markingRules(pods: readonly StoredPod[]): readonly string[] {
   const toPods = pods.flatMap(({ addresses }) => addresses.map((address) => match('d', { address })))
   return [
-    // Drop TCP segments other than a first SYN at once. A local socket takes a drop at the interface for
-    // congestion, and its keepalive would never give up.
+    // Drop TCP segments other than a first SYN at once. A local socket interprets a drop at the interface as
+    // congestion, so its keepalive would never give up.
     'tcp flags & (syn | ack) != syn drop',
     ...['oifname "eth0"', ...toPods].map((way) => `${way} meta mark set meta mark | ${lostMark} accept`),
     'drop',
@@ -205,8 +206,8 @@ function markingRules(pods: readonly StoredPod[]): readonly string[] {
 
 /**
  * Without the egress hook, packets are dropped at once. The exception is the first SYN to a Service, which is
- * accepted to keep its translation: its answer is lost, so no application sees it. A datagram would be seen,
- * so it is dropped.
+ * accepted so that the kernel keeps its translation. The reply to it is dropped, so no application sees the
+ * connection. An application would see a UDP datagram, so datagrams are dropped.
  */
 const rulesWithoutEgressHook = [
   'tcp flags & (syn | ack) == syn ct status & (dnat | confirmed) == dnat accept',
@@ -249,7 +250,10 @@ function silenceOf(
   return silent.length > 0 ? [{ processes: Object.fromEntries(sides), pods: {}, otherPods: undefined }] : []
 }
 
-/** One chain finds the side of the sender, and that side's chain judges the receiver. */
+/**
+ * One chain finds the sender's side of the partition, and that side's chain drops the packet if the receiver
+ * is on another side.
+ */
 function partitionChains(ends: readonly End[], name: string, counter: string): readonly string[] {
   const receivers = (side: number) =>
     ends.map(

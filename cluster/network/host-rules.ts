@@ -69,9 +69,7 @@ export async function ensureHostRules(
     await runTool(platform, ['firewall-cmd', '--zone=trusted', `--change-interface=${network.bridge}`])
 }
 
-/**
- * Reverts `writeHostTable` and `ensureHostRules`. Idempotent, and safe while another process does the same.
- */
+/** Reverts `writeHostTable` and `ensureHostRules`. Idempotent, and safe to run in two processes at once. */
 export async function removeHostRules(
   platform: NetworkPlatform,
   network: ClusterNetwork,

@@ -1,7 +1,7 @@
 /**
- * What the faults of nodes and pods do in the kernel: rules in the nodes' namespaces, signals to their
- * containers, and changes to their disks. These outlive the supervisor, so a marker in `run/` tells the next
- * command to undo them.
+ * Applies the faults of nodes and pods in the kernel, as rules in the nodes' namespaces, signals to their
+ * containers, and changes to their disks. These effects outlive the supervisor, so a marker file in `run/`
+ * tells the next command to undo them.
  */
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import {
@@ -94,7 +94,10 @@ export class KernelFaults {
     return this.#host.files.exists(this.#marker)
   }
 
-  /** Guesses the `uid` of a pod or claim from the nodes' files. The newest pod of that name counts. */
+  /**
+   * Guesses the `uid` of a pod or claim from the nodes' files. If several pods have had that name, the newest
+   * is chosen.
+   */
   guessUidOf(target: FaultTarget): string | undefined {
     if (target.kind === 'volume') return this.#volumes.soleVolumeOf(target)
     const named = this.#pods().filter(({ namespace, name }) => target.name === `pod/${namespace}/${name}`)
@@ -120,14 +123,15 @@ export class KernelFaults {
     nodesOff: _erasedBySettle,
     ...rest
   }: WantedOfNodes): Promise<void> {
-    // A new field must also count for `#hasFaults`, and be undone in `clear`.
+    // A new field must also be checked in `#hasFaults`, and undone in `clear`.
     assertAllHandled(rest)
     this.#hasFaults =
       frozen.length + fullDisks.length + heldPods.size > 0 || !deepEqual(network, noFaults.network)
     if (!this.isMarked) return
     const added = frozen.filter((target) => !this.#frozen?.includes(target))
     this.#frozen &&= [...this.#frozen, ...added]
-    // A pod is held before it is frozen or killed, and `settle` releases it after it has been thawed.
+    // A hold keeps the kubelet from starting a pod's containers. A pod is held before it is frozen or killed,
+    // and `settle` releases it after it has been thawed.
     this.#hold(new Set([...this.#heldPods, ...heldPods]))
     await this.#signalWithStarting(
       () => this.#podsUnder(added),
@@ -140,8 +144,8 @@ export class KernelFaults {
       this.#isStale = false
     } catch (error) {
       this.#isStale = true
-      // Fail only if the network faults were to change. A broken firewall must not keep a process from being
-      // killed or started.
+      // Fail only if this change affects the network faults. A broken firewall must not keep a process from
+      // being killed or started.
       if (!deepEqual(network, this.#network)) throw error
       this.#host.log.warn('cannot write the rules of the injected faults', { error })
     }
@@ -235,7 +239,8 @@ export class KernelFaults {
 
   /** Undoes whatever a supervisor has left. @throws CliError */
   async clear(): Promise<void> {
-    // The marker is not synced, so a hold can outlive it in a power cut.
+    // Release the holds even without the marker. The marker is not synced, so a power cut can lose it and
+    // keep a hold.
     this.#hold(new Set())
     if (!this.isMarked) return
     await signalPods(this.#host, this.#pods(), 'SIGCONT')
@@ -263,8 +268,8 @@ export class KernelFaults {
   }
 
   /**
-   * Signals the pods, after any container that the kubelet began to start before it saw the hold on one of
-   * the `held` pods has started.
+   * Signals the pods. The kubelet may have begun to start a container of a `held` pod before it saw the hold,
+   * so this first waits for such containers to start.
    */
   async #signalWithStarting(
     readPods: () => readonly LocatedPod[],
@@ -332,7 +337,7 @@ export class KernelFaults {
     )
   }
 
-  /** Only for those of the targets that are pods. */
+  /** The containers of the targets that are pods. Other targets are ignored. */
   #containersOf(targets: readonly FaultTarget[]): readonly StoredContainer[] {
     const uids = targets.map(targetUidOf).filter(isDefined)
     if (uids.length === 0) return []

@@ -41,7 +41,8 @@ export function watchKernel(fault: WatchedFault, kernel: KernelObserver): FaultW
     case 'delay':
       return watchPackets(kernel, linkCounter('delayed', link), 'delayed')
     case 'full-disk':
-      // The run of the application adds whether a write has met the full disk.
+      // This shows only that the disk is full. The application's test run adds whether a write failed because
+      // of it.
       return async () =>
         reportOf(
           await kernel.volumes.isFull(target),
@@ -49,7 +50,8 @@ export function watchKernel(fault: WatchedFault, kernel: KernelObserver): FaultW
           'the disk had free blocks',
         )
     case 'bit-flip':
-      // A flip that finds no byte to change hits nothing, and so is not watched.
+      // A bit flip that finds no byte to change counts as a miss and is never watched, so here the file has
+      // changed.
       return async () => ({ isSeen: true, text: 'the file has changed' })
     default:
       return unreachable(kind)

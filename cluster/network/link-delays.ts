@@ -15,9 +15,9 @@ export interface DelayedLink {
 const queuedPacketsMax = 100_000
 
 /**
- * A delay of 0 removes netem. Deleting netem drops the packets in its queue, so it first stops delaying new
- * packets and waits about a second for the queue to empty. After a longer delay, netem stays with a delay of
- * 0. A link that has gone with its pod needs nothing.
+ * A delay of 0 removes netem. Deleting netem drops the packets in its queue, so the script first stops
+ * delaying new packets, and waits about a second for the queue to empty. If the queue is still not empty,
+ * netem stays in place without a delay. A link that was deleted with its pod is skipped.
  */
 const setDelay = String.raw`inner=$1 outer=$2 ms=$3
   peer() { nsenter --net="$inner" ip -o link show eth0 | sed 's/^[^@]*@if\([0-9]*\):.*/\1/'; }
@@ -64,7 +64,7 @@ export class LinkDelays {
       files.write(this.#recordPath, JSON.stringify(changes), { mode: 0o600, isDurable: true })
     }
     this.#applied = undefined
-    // All at once, so that no delay goes on while the queue of another link empties.
+    // Change all links at once, so that no link stays delayed while the queue of another empties.
     await Promise.all(
       changes.map(({ inner, outer, delayMs }) =>
         runTool(this.#host, ['sh', '-c', setDelay, 'sh', inner, outer, `${delayMs}`]),

@@ -16,15 +16,18 @@ import { aliasChains } from './apiserver-aliases.ts'
 
 const nodePrefixLength = 16
 
-/** An unused /24 of the node range, without its last number. It cannot conflict with the host's routes. */
+/**
+ * The first three octets of an unused /24 of the node range. Being in that range, it cannot conflict with the
+ * host's routes.
+ */
 export function uplinkOf({ bridgeAddress }: ClusterNetwork): string {
   return bridgeAddress.replace(/\.\d+\.\d+$/, '.127')
 }
 
 /**
- * The address of `host.skedia.internal`. In a cluster on one host, DNAT leads it to the host's loopback. A
- * cluster of several hosts (`machine` is set) would expose that loopback to the others, so it uses the
- * address of the bridge.
+ * The address of `host.skedia.internal`. In a cluster on one host, DNAT translates it to the host's loopback.
+ * In a cluster of several hosts (`machine` is set), that would expose the loopback to the other hosts, so the
+ * bridge's address is used instead.
  */
 export function hostAddressOf({ network, machine }: ClusterFile): string {
   if (network === undefined) return '127.0.0.1'
@@ -101,7 +104,8 @@ export function nodeLines(network: ClusterNetwork, node: NodeNetworkSpec): reado
     ...apiserverAliasesOf(network.index).map(
       ({ address }) => `route replace ${address} via ${network.bridgeAddress}`,
     ),
-    // Reject what goes to a load balancer's address but to no Service port. It would loop back to the host.
+    // Reject packets to a load balancer's address that match no Service port. They would loop back to the
+    // host.
     `rule add iif eth0 to ${network.balancerCidr} unreachable`,
     ...others.map((other) => `route replace ${other.podCidr} via ${other.address}`),
     ...ipv6NodeLines(network, node),

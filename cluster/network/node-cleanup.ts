@@ -50,7 +50,7 @@ export async function stopPods(platform: CleanupPlatform, target: CleanupTarget)
   await endPodsAndRules(platform, target)
 }
 
-/** Lets every pod end by itself. The kubelets must have stopped. */
+/** Gives every pod its grace period to stop. The kubelets must have stopped. */
 export async function givePodsGrace(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return
   await new KernelFaults(platform, target)
@@ -147,7 +147,10 @@ export async function tryRemoveNodes(
   for (const rootDir of nodeDirectories(platform, target)) await unmountUnder(platform, rootDir)
 
   const leftovers: Leftover[] = []
-  /** `remaining` returns the commands that finish the step. If it returns none, the failure left nothing. */
+  /**
+   * `remaining` returns the commands with which the user can finish a failed step. If it returns none,
+   * nothing was left behind.
+   */
   const attempt = async (
     what: string,
     step: () => unknown,

@@ -45,7 +45,8 @@ export async function chooseNetworkIndex(
 ): Promise<number> {
   const { stdout } = await runTool(platform, ['ip', '-4', 'route', 'show'])
   const routes = stdout.match(/^[\d.]+(\/\d+)?/gm) ?? []
-  // Only a route's first address counts: a VPN's route for 10.0.0.0/8 says little about the addresses in use.
+  // Only the first address of a route counts, because a VPN's route for 10.0.0.0/8 says little about which
+  // addresses are in use.
   const routeIn = (cidr: string) => routes.find((route) => overlaps(`${route.split('/')[0]}/32`, cidr))
   const { podCidr, serviceCidr = defaultServiceCidr } = ranges
   const conflict = podCidr && !ranges.isRootless && routeIn(podCidr)

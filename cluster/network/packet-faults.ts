@@ -50,11 +50,11 @@ export class PacketFaults {
   readonly #host: Host
   readonly #found: FoundCluster
   readonly #delays: LinkDelays
-  /** By node, the rules that were last written. */
+  /** The rules that were last written, by node. */
   readonly #rules = new Map<string, string>()
-  /** By counter, the packets that were counted by rules which have since been replaced. */
+  /** The packets that were counted by rules which have since been replaced, by counter. */
   readonly #pastCounts = new Map<string, number>()
-  /** By the network namespace of a pod, the node's end of its link. */
+  /** The node's end of each pod's veth pair, by the pod's network namespace. */
   #links = new Map<string, string>()
   #canFilterBridges: boolean | undefined
   #hasEgressHook = true
@@ -67,8 +67,8 @@ export class PacketFaults {
   }
 
   /**
-   * Makes these the only faults of packets, also if another process wrote the present ones. Pods come and go,
-   * so call it repeatedly while a fault lasts, but not concurrently.
+   * Makes `wanted` the only packet faults, replacing even those that another process wrote. Pods come and go,
+   * so call this repeatedly while a fault lasts, but not concurrently.
    * @throws FaultRefused if the kernel cannot delay packets, CliError
    */
   async apply(wanted: WantedNetwork, readPods: () => PlacedPods): Promise<void> {

@@ -83,9 +83,10 @@ function uplinkLines(uplink: string): readonly string[] {
 }
 
 /**
- * slirp4netns maps address 2 to the host's loopback and address 3 to its resolver. The bridge's address
- * stands for both. Nodes may use every loopback port, for registries and proxies; pods only those of the
- * API and the metrics relay. Address 2 itself is `host.skedia.internal`.
+ * slirp4netns maps the uplink's address `.2` to the host's loopback, and `.3` to the host's resolver. These
+ * rules translate the bridge's address to one or the other. Nodes may reach every loopback port, for
+ * registries and proxies. Pods may reach only the ports of the API and the metrics relay. The address `.2`
+ * itself is `host.skedia.internal`.
  */
 function uplinkRules(network: ClusterNetwork, uplink: string, basePort: number): string {
   const { bridgeAddress, nodeCidr } = network

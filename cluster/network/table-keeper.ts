@@ -1,7 +1,7 @@
 /**
- * Restores the supervisor's nftables tables and sysctls after another program has changed them. nft lists
- * rules in its own words, so a table is compared with its listing after the last write. The first check has
- * no such listing, and replaces the table atomically.
+ * Restores the supervisor's nftables tables and sysctls after another program has changed them. nft does not
+ * list rules as they were written, so a table is compared with the listing that was taken after the last
+ * write. The first check has no such listing, and replaces the table atomically.
  */
 import { type NetworkPlatform, runTool, setupError } from '../host/network-tools.ts'
 

@@ -20,11 +20,14 @@ export class VolumeFaults {
     this.#found = found
   }
 
-  /** @throws FaultRefused if a test could pass only because the volumes are directories */
+  /**
+   * @throws FaultRefused if the owner has no disk, because the fault would have no effect and a test could
+   * pass by mistake
+   */
   admit(kind: 'power-cut' | 'full-disk' | 'bit-flip', owner: FaultTarget): void {
     if (this.hasDisk(owner)) return
     const createsDisks = this.#found.cluster.nodeSettings?.volumeType === 'disk'
-    // A node without disks is no mistake here, because the application may have its claims on other nodes.
+    // A node without disks is not an error here, because the application may have its claims on other nodes.
     if (kind === 'power-cut' && createsDisks) return
     throw new FaultRefused(
       'E_USAGE',
@@ -48,7 +51,7 @@ export class VolumeFaults {
     return second ? undefined : first?.name.split('_')[0]
   }
 
-  /** Names what the fault affects, and what it spares although a real one would not. */
+  /** Describes which volumes the fault affects, and which data it spares although a real fault would not. */
   evidenceOf(kind: 'power-cut' | 'full-disk', owner: FaultTarget): string {
     const disks = this.#volumesOf(owner)
       .filter((one) => one.disk)

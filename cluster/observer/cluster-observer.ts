@@ -38,7 +38,10 @@ interface ObserverOptions {
   readonly check: ConsistencyCheck
   readonly records: ElectionSource
   readonly isTrafficOn: () => boolean
-  /** While it returns true, the clients and probes send a small part of their requests. Default: never. */
+  /**
+   * While this returns true, the clients and probes send only a small part of their usual requests. Default:
+   * always false.
+   */
   readonly isResting?: () => boolean
   readonly publish: (event: StreamEvent) => void
 }

@@ -8,7 +8,10 @@ import { partitionedLinks } from '../../lib/faults/active/wanted-state.ts'
 /** This delay shows clearly in the latency of writes once a majority of the disks is slow. */
 const slowDiskDelayMs = 100
 
-/** Carries out an action, and returns the name of what it hit. `heal` also takes the target `all`. */
+/**
+ * Carries out an action, and returns the name of the target that it affected. `heal` also takes the target
+ * `all`.
+ */
 export type Act = (action: ProcessAction, target: string) => Promise<{ readonly name: string }>
 
 /** @throws CliError, FaultRefused */
@@ -58,7 +61,7 @@ export async function executeCommand(
   }
 }
 
-/** The other links of a partition stay cut. */
+/** Heals the link between `ends`. The other links of the same partition stay cut. */
 async function healLink(faults: ActiveFaults, ends: NetworkLink): Promise<void> {
   for (const cut of faults.impairments()) {
     if (cut.kind !== 'cut') continue

@@ -44,7 +44,8 @@ export class ElectionRecords implements ElectionSource {
       ...readRecords(this.#files, directory),
       ...others.flatMap((host) => host.events ?? []),
     ])
-    // A host that has lost power has no record, but the messages to its member need a lane.
+    // A host that has lost power has no record, but the trace still needs a lane for the messages to its
+    // member.
     const known = new Set(
       events.flatMap((event) => [event.process, ...(event.type === 'raft' ? event.state.voters : [])]),
     )
@@ -81,7 +82,7 @@ export function hostRecords(
   const directory = clusterPaths(dir).elections
   const version = recordsVersion(files, directory)
   if (version === known) return { version }
-  // Each supervisor has its own list of faults.
+  // Each supervisor has its own list of faults, so label the list with the host's name.
   const events = readRecords(files, directory).map((event) =>
     event.type === 'faults' ? { ...event, process: name } : event,
   )

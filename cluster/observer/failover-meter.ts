@@ -42,7 +42,7 @@ export class FailoverMeter {
     this.#traffic = traffic
   }
 
-  /** Processes a sample that started at `startMs`. @returns the last completed failover */
+  /** Processes one sample of the cluster's state. @returns the last completed failover */
   see(look: {
     readonly leadership: Leadership | undefined
     readonly startMs: number

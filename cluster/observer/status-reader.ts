@@ -40,9 +40,9 @@ const messageKinds: Readonly<Record<string, MessageKind>> = {
 const missedPollsMax = 3
 
 export class StatusReader {
-  /** By process, its last response and the number of polls that it has missed since. */
+  /** The last response of each process, and the number of polls that it has missed since. */
   readonly #responses = new Map<string, { readonly last: ProcessObservation; missed: number }>()
-  /** By member, the last status that it has reported. */
+  /** The last status that each member has reported. */
   readonly #details = new Map<string, MemberDetail>()
 
   /**
@@ -130,7 +130,10 @@ function processFaults({ view, isCut }: ProcessObservation): readonly DisplayedF
   return kinds.map((kind) => (kind ? { kind, target: view.name } : undefined)).filter(isDefined)
 }
 
-/** Most faults of a process, machine or node show in the state of its processes, also on other hosts. */
+/**
+ * The faults that the dashboard lists for an active fault. Most faults of a process, machine or node need no
+ * entry here, because they show in the state of the processes, even on other hosts.
+ */
 function shownAs(fault: ActiveFault, layout: ProcessLayout): readonly DisplayedFault[] {
   if (fault.kind === 'impairment') return impairmentFaults(fault.impairment)
   if (fault.kind === 'partition') {

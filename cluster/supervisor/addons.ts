@@ -31,11 +31,13 @@ export async function ensureAddons(
   for (const { path, object, isOptional } of addonsOf(cluster)) {
     if (isOptional && !isStarting) continue
     const { name } = object.metadata
-    // A duplicate Service would be refused for its address, before its name is checked.
+    // Check for the object first. Creating a Service that exists would be refused for its address, and not as
+    // a duplicate.
     if ((await request('GET', `${path}/${name}`)).status === 200) continue
     const { status, text, headers } = await request('POST', path, object)
-    // Another machine was faster, or the user's own DNS Service has the address. As in Kubernetes, only the
-    // message tells a taken address from another invalid one.
+    // A conflict means that another machine was faster, and "already allocated" that the user's own DNS
+    // Service has the address. As in Kubernetes, only the message distinguishes an allocated address from an
+    // invalid one.
     if (status === 201 || status === 409 || text.includes('already allocated')) continue
     const { message = `${status}`, reason }: Status = text.startsWith('{') ? JSON.parse(text) : {}
     // A webhook can deny with any code, so only the transient failures can be listed.

@@ -1,8 +1,8 @@
 /**
- * Finds out whether a broken webhook or policy keeps pods from being created, by creating one as a dry run.
- * Only `skedia status` does that, because the request reaches the user's webhooks. A denial is a decision,
- * and not a problem. A deletion is advised only for the object that the apiserver names as the cause,
- * and only if it fails whatever the pod contains.
+ * Finds out whether a broken webhook or policy keeps pods from being created, by creating a pod as a dry run.
+ * Only `skedia status` does this, because the request reaches the user's webhooks. A denial is a deliberate
+ * decision, and is not reported as a problem. The advice to delete a webhook or policy is given only if the
+ * apiserver names it as the cause, and only if it fails for every pod.
  */
 import {
   type AdmissionFailure,

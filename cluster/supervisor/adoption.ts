@@ -5,7 +5,10 @@ import type { Platform } from '../../lib/platform/platform.ts'
 import { readControlFile } from '../state/directory/control-file.ts'
 import { findChildren, watchdogName } from '../host/orphans.ts'
 
-/** Resolves when no supervisor of the cluster in `dir` knows this process, and no watchdog is about to. */
+/**
+ * Resolves when this process has been abandoned: the cluster in `dir` no longer lists it as a child, or has
+ * neither a supervisor nor a watchdog.
+ */
 export async function untilAbandoned(platform: Platform, dir: string): Promise<void> {
   const own = platform.processes.pid
   for (;;) {

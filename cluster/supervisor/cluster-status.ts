@@ -101,7 +101,7 @@ interface StatusInput {
   /** Problems that do not come from the observations. */
   readonly problems?: readonly ReportedProblem[]
   readonly machines?: readonly JoinedMachineRow[] | undefined
-  /** An operation has stopped processes on purpose, so their state says nothing. */
+  /** An operation has stopped processes on purpose, so their state is not a problem. */
   readonly isInterrupted?: boolean
   readonly isRebuiltElsewhere?: boolean
   readonly nowMs: number
@@ -163,7 +163,10 @@ export function clusterStatus(input: StatusInput): ClusterStatus {
   }
 }
 
-/** The store can know of a new machine a moment before the list on this one does. */
+/**
+ * Reports the voters that are missing from this machine's list of machines. The store can learn of a new
+ * machine a moment before that list does.
+ */
 function unlistedVoters(
   cluster: ClusterFile,
   observations: readonly ProcessObservation[],
@@ -256,7 +259,10 @@ function leaderAmong(members: readonly ProcessObservation[]): ProcessObservation
   return best
 }
 
-/** A member that is still catching up could not stand in for one that fails. */
+/**
+ * Whether a member follows the leader and has caught up. A member that is still catching up could not stand
+ * in for one that fails.
+ */
 function follows(one: ProcessObservation, leader: MemberDetail | undefined): boolean {
   const status = memberStatusOf(one)
   if (status === undefined || leader === undefined || !isWorking(one)) return false

@@ -36,7 +36,10 @@ export interface ControlClient extends ScheduledFaults {
   operate(request: OperationRequest): Promise<string>
   planRecovery(): Promise<RecoveryPlan>
   act(action: ProcessAction, target: string): Promise<Acted>
-  /** Hits all targets at one instant. @throws CliError E_OPERATION up to release 0.7.0 */
+  /**
+   * Acts on all targets at the same instant.
+   * @throws CliError E_OPERATION if the supervisor is of release 0.7.0 or older
+   */
   actOnAll(action: ProcessAction, targets: readonly string[]): Promise<readonly Acted[]>
   /** The partition lasts until its name, or any name in its groups, is healed. */
   partition(groups: GroupNames): Promise<Acted>

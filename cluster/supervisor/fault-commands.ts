@@ -25,7 +25,7 @@ export interface Acted {
   readonly pid: number | null
   readonly role: string | null
   readonly term: number | null
-  /** What a new fault was seen to do. */
+  /** The observed effect of a new fault. */
   readonly evidence?: string | undefined
   /** Describes each fault that the action has ended. */
   readonly ended?: readonly string[] | undefined
@@ -40,7 +40,7 @@ export async function runFaultCommand(
   return defined((await actOnAll(supervisor, action, [target]))[0], target)
 }
 
-/** The targets on this host are hit at one instant. @throws CliError */
+/** Acts on several targets, and on those of this host at the same instant. @throws CliError */
 export async function actOnAll(
   supervisor: Supervisor,
   action: ProcessAction,
@@ -59,7 +59,7 @@ export async function actOnAll(
   return (await Promise.all([own, ...forwarded.filter((one) => one !== undefined)])).flat()
 }
 
-/** The groups name no roles. @throws CliError */
+/** The groups must contain names, and not roles such as `leader`. @throws CliError */
 export async function runPartitionCommand(
   { platform, faults }: Supervisor,
   groups: GroupNames,
@@ -90,7 +90,7 @@ async function actHere(
   if (action === 'start')
     for (const name of targets.flatMap((one) => processesOf(layout, one))) requireStartable(supervisor, name)
   const results = await commands.applyAction(faults, action, names)
-  // A process without a fault may be waiting for its next restart.
+  // A process without a fault may be in its restart backoff, which `start` skips.
   if (action === 'start') await supervisor.start(({ name }) => names.includes(name))
   return results.map(({ name, kind, atMs = base.atMs, evidence, ...result }): Acted => {
     const view = views.find((one) => one.name === name)

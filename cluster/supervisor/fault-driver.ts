@@ -1,4 +1,4 @@
-/** Brings a supervisor's processes to the state that its list of faults wants. */
+/** Brings a supervisor's processes to the state that its active faults call for. */
 import type { ActiveFault, ParsedFault, TargetedFault } from '../../lib/faults/active/active-fault.ts'
 import type { FaultDriver, Outcomes, WatchedFault } from '../../lib/faults/active/active-faults.ts'
 import { type FaultTarget, isOnNode, type ProcessLayout } from '../../lib/faults/active/fault-target.ts'
@@ -60,7 +60,10 @@ export class SupervisorDriver implements FaultDriver {
   readonly kernel: KernelFaults | undefined
   readonly #options: DriverOptions
   readonly #ports: PortSender
-  /** By process. The ports of one without power are held open, so that its peers see silence and no reset. */
+  /**
+   * The ports that are held open for each process without power, so that its peers see silence and not a
+   * reset.
+   */
   readonly #heldPorts = new Map<string, Component>()
   #applied: WantedState
   #isClosed = false
@@ -118,7 +121,8 @@ export class SupervisorDriver implements FaultDriver {
     const { processes, cutLinks, impairments, isolated, ...ofNodes } = wanted
     const hasHolds = wanted.heldPods.size + this.#applied.heldPods.size > 0
     this.#applied = wanted
-    // Processes that lose power are frozen first, so that they see neither the network go nor each other.
+    // Processes that lose power are frozen first, so that none of them notices the loss of the network or of
+    // the others.
     const stopping = this.#options.cluster.processes.map(async ({ name }) => {
       const state = processes.get(name)
       const process = this.#options.process(name)
@@ -183,7 +187,8 @@ export class SupervisorDriver implements FaultDriver {
 
   isGone(target: FaultTarget, fault: ActiveFault): boolean {
     if (target.kind !== 'process') return this.kernel?.isGone(target, fault) ?? false
-    // A killed process is `down`. `stopped` means that an operation has taken it over, such as a replacement.
+    // A killed process is `down`. `stopped` means that an operation, such as a member's replacement, has
+    // taken the process over.
     if (fault.kind === 'kill') return this.#options.process(target.name).view().phase === 'stopped'
     return fault.pid !== undefined && this.#options.process(target.name).view().pid !== fault.pid
   }
@@ -223,7 +228,10 @@ export class SupervisorDriver implements FaultDriver {
     else if (process.resume()) await this.#ports.confirm(process.name)
   }
 
-  /** The control plane shares the host's network, so its processes cut their links themselves. */
+  /**
+   * Sends each process its share of the link, disk and clock faults. The control plane shares the host's
+   * network, so its processes cut their links themselves.
+   */
   async #setShares({
     cutLinks,
     impairments,
@@ -266,7 +274,10 @@ export class SupervisorDriver implements FaultDriver {
     return actOn(platform, health, { url: healthUrl(spec), action, token, request })
   }
 
-  /** The processes without power whose ports must be held open. Kernel rules silence those of a real node. */
+  /**
+   * The processes without power whose ports must be held open. The processes of a real node are silenced by
+   * kernel rules instead.
+   */
   #needingSilence({ processes }: WantedState): readonly ProcessSpec[] {
     return this.#options.cluster.processes.filter(
       ({ name, node }) =>

@@ -34,7 +34,10 @@ interface Evidence {
   readonly machines?: readonly JoinedMachineRow[] | undefined
 }
 
-/** A machine has at most one member, so the store bounds the tolerance at `toleratesLosing` members. */
+/**
+ * A machine has at most one member, so the cluster tolerates the loss of no more machines than
+ * `toleratesLosing`, the store's figure for members.
+ */
 export function machineStatus(evidence: Evidence, toleratesLosing: number): MachineStatus {
   const { cluster, impairments = [], faults = [] } = evidence
   const machines = machinesOf(cluster)

@@ -14,7 +14,10 @@ export interface ProcessObservation {
   readonly hasHostFault?: boolean
   /** The process runs on another machine, which has stopped sending heartbeats. */
   readonly isUnreachable?: boolean
-  /** Only for a member: whether its directory has data. Undefined if it need not have any yet. */
+  /**
+   * Only for a member: whether its directory has data. Undefined if the member is not yet expected to have
+   * any.
+   */
   readonly hasData?: boolean | undefined
   /** Only for a member: it has not been seen to vote yet. */
   readonly isJoining?: boolean | undefined

@@ -16,7 +16,7 @@ export interface OperationRequest {
   readonly operation: (typeof supervisorOperationNames)[number]
   readonly target?: string | undefined
   readonly force?: boolean | undefined
-  /** For each step. Default: a limit that suits the step. */
+  /** The timeout of each step. Default: a limit that suits the step. */
   readonly timeoutMs?: number | undefined
 }
 

@@ -15,11 +15,11 @@ interface SilentLink {
   readonly isBlocked: boolean
 }
 
-/** Longer than a member needs to call a peer unreachable. */
+/** Longer than a member needs to decide that a peer is unreachable. */
 const probingMs = 1_500
 const pollMsMax = 100
 
-/** The links between running members that carry nothing, although no known fault is in the way. */
+/** The links between running members that carry no messages, although no known fault explains that. */
 export function silentLinks(
   observations: readonly ProcessObservation[],
   impairments: readonly Impairment[],
@@ -35,8 +35,8 @@ export function silentLinks(
     members
       .slice(at + 1)
       .map((other): SilentLink | undefined => {
-        // Both ends must agree, because one may remember the time before the other's restart. A leader and a
-        // member of an older release report no probes, so the other end decides alone.
+        // Both ends must agree, because one end's report may date from before the other's restart. A leader
+        // and a member of an older release report no probes, and then the other end decides alone.
         const reports = [
           ...(one.silentPeers ? [one.silentPeers[other.id]] : []),
           ...(other.silentPeers ? [other.silentPeers[one.id]] : []),

@@ -1,6 +1,7 @@
 /**
- * Judges a validation whose evaluation has failed for one pod. That alone is no defect: a rule such as
- * `object.spec.securityContext.runAsNonRoot` denies a pod without the field by failing, and admits others.
+ * Decides whether a policy's validation is defective, after its evaluation has failed for one pod. One
+ * failure does not prove a defect: a rule such as `object.spec.securityContext.runAsNonRoot` denies a pod
+ * without that field by failing, and admits other pods.
  */
 import { namedResources, typeWarnings } from '../../lib/api/admissionregistration/type-checking.ts'
 import { definitionType } from '../../lib/api/cel/definition-type.ts'
@@ -12,7 +13,10 @@ import { type CelType, dyn } from '../../lib/api/cel/types.ts'
 import { pods } from '../../lib/api/core/pod.ts'
 import type { ValidatingAdmissionPolicy } from '../../lib/api/types.ts'
 
-/** `proven`: it fails for every pod. `likely`: it is only for pods, and does not fit their type. Pure. */
+/**
+ * `proven`: the validation fails for every pod. `likely`: the policy applies only to pods, and the expression
+ * does not type-check against the Pod schema. Pure.
+ */
 export function defectOf(policy: ValidatingAdmissionPolicy, index: number): 'proven' | 'likely' | 'none' {
   const { spec = {} } = policy
   const expression = spec.validations?.[index]?.expression

@@ -1,4 +1,4 @@
-/** Asks a supervisor's processes, and an external etcd, how they are. */
+/** Polls the health of a supervisor's processes, and of an external etcd. */
 import type { ActiveFaults } from '../../lib/faults/active/active-faults.ts'
 import { partitionedLinks } from '../../lib/faults/active/wanted-state.ts'
 import type { StoreClient } from '../../store/client/index.ts'

@@ -65,7 +65,10 @@ export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): Command
     : { command: 'nsenter', args: inNode }
 }
 
-/** As on a joined machine, a client uses the apiserver beside it, so that machines fail independently. */
+/**
+ * As on a joined machine, a client uses the apiserver on its own machine, so that machines fail
+ * independently.
+ */
 function localMasterFlags(cluster: ClusterFile, spec: ProcessSpec): readonly string[] {
   // The kubelet of the fake nodes has no `node`, and is on no machine.
   const isClient = spec.node !== undefined || spec.kind === 'controller-manager' || spec.kind === 'scheduler'
@@ -74,7 +77,10 @@ function localMasterFlags(cluster: ClusterFile, spec: ProcessSpec): readonly str
   return server ? [`--local-master=https://${server}`] : []
 }
 
-/** A secure port that `extraArgs` opens asks the apiserver who may read its metrics, as under kubeadm. */
+/**
+ * If `extraArgs` opens a secure port, these flags let the process ask the apiserver who may read its metrics,
+ * as under kubeadm.
+ */
 function delegationFlags({ cluster, paths }: ArgumentsInput, { kind }: ProcessSpec): readonly string[] {
   if ((kind !== 'scheduler' && kind !== 'controller-manager') || !listeningFlagOf(cluster.extraArgs?.[kind]))
     return []
@@ -84,13 +90,14 @@ function delegationFlags({ cluster, paths }: ArgumentsInput, { kind }: ProcessSp
 }
 
 /**
- * Overrides of the supervisor's environment. Parsing the public CAs is a sixth of a small process's start.
+ * The variables that override the supervisor's environment for one process. Parsing the public CAs takes a
+ * sixth of a small process's start time, so it is skipped where they are not needed.
  */
 export function environmentOf(cluster: ClusterFile, spec: ProcessSpec): Readonly<Record<string, string>> {
   return usesPublicCas(cluster, spec) ? {} : { SSL_CERT_FILE: '/dev/null', NODE_EXTRA_CA_CERTS: '' }
 }
 
-/** For webhooks, image registries and scheduler extenders. */
+/** Whether a process needs the public CAs, to reach webhooks, image registries or scheduler extenders. */
 function usesPublicCas({ runtime, schedulerConfig }: ClusterFile, { kind }: ProcessSpec): boolean {
   if (kind === 'kubelet') return runtime.kind === 'runc'
   return kind === 'apiserver' || (kind === 'scheduler' && schedulerConfig !== undefined)
@@ -313,7 +320,7 @@ function proxyFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string[]
 /** The proxy serves the node's DNS, and the kubelet is its standby. */
 function dnsFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): readonly string[] {
   if (cluster.network === undefined) return []
-  // The user means the host's loopback, and each node has a loopback of its own.
+  // A loopback address from the user means the host's loopback, but each node has a loopback of its own.
   const upstreams = (cluster.dnsUpstreams ?? []).map((server) =>
     server.replace(/^127\.0\.0\.1(?=:|$)/, hostAddressOf(cluster)),
   )
@@ -377,7 +384,8 @@ function apiserverUrls(cluster: ClusterFile, host: string): string {
 }
 
 /**
- * By name: the `host:port` at which a process dials each of its servers. Without `spec`, the supervisor's.
+ * The `host:port` at which a process dials each of its servers, by the server's name. Without `spec`, returns
+ * the addresses that the supervisor dials.
  */
 export function serversOf(cluster: ClusterFile, spec?: ProcessSpec): Readonly<Record<string, string>> {
   if (spec?.kind === 'apiserver')

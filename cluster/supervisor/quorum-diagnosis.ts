@@ -29,7 +29,8 @@ export function diagnoseQuorum(members: readonly ProcessObservation[]): QuorumDi
   const missing = members.filter((one) => !up.includes(one) && canHelp(one))
   const hasData =
     members.some(isForked) || up.some((one) => (memberStatusOf(one)?.activity?.lastIndex ?? 1) > 0)
-  // Reports from other machines are a moment old, but a voter soon forgets a leader that has no quorum.
+  // Reports from other machines are slightly out of date. A voter that names a leader is still evidence of a
+  // quorum, because a voter soon forgets a leader that has none.
   const hasLeader = up.some((one) => memberStatusOf(one)?.leaderId && !memberStatusOf(one)?.isLearner)
   const verdict =
     responding >= majority || (hasLeader && missing.length === 0)
@@ -51,7 +52,10 @@ export function votersAmong(members: readonly ProcessObservation[]): readonly st
   )
 }
 
-/** Why a member that does not respond can never serve again with its directory, if that is known. */
+/**
+ * Why a member that does not respond can never serve again from its data directory. Undefined if no such
+ * reason is known.
+ */
 export function lossOf(one: ProcessObservation): 'wiped' | 'removed' | 'corrupt' | undefined {
   if (one.isUnreachable || memberStatusOf(one)) return undefined
   const code = errorCodeOf(one)

@@ -68,7 +68,7 @@ export async function awaitReady(options: ReadinessOptions): Promise<ClusterRead
         const observed = await supervisor.observe(stage.kinds)
         const detail = await stage.reached(observed)
         const nowMs = platform.clock.monotonicMs()
-        // A fast start does not pay for looking at the processes, which takes a run of ps on macOS.
+        // Inspect the processes only once the start is slow, because on macOS that needs a run of `ps`.
         const isSlow = options.canExtendTimeout && nowMs - startMs > slowStartMs
         const starting = observed.flatMap(
           ({ view }) => (isSlow && view.failuresInRow === 0 && view.pid) || [],
@@ -88,7 +88,7 @@ export async function awaitReady(options: ReadinessOptions): Promise<ClusterRead
     }
     const elapsedMs = platform.clock.monotonicMs() - startMs
     const leftMs = options.timeoutMs - countedMs([])
-    // A slow start shows a slow machine, on which members need longer too.
+    // A slow start means that the machine is slow, so the members get more time to follow the leader too.
     const detached = await detachedMembers(options, Math.max(followTimeoutMinMs, Math.min(elapsedMs, leftMs)))
     const missing = [...new Set([...detached, ...givenUp(await supervisor.observe())])]
     return missing.length > 0

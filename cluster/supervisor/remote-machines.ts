@@ -17,7 +17,7 @@ export interface JoinedMachineRow {
 export interface RemoteState {
   /** Includes this machine. */
   readonly machines: readonly JoinedMachineRow[]
-  /** The supervisor has only just started, so a machine that it has not heard from may run. */
+  /** The supervisor has only just started, so a machine that it has not heard from may still be running. */
   readonly isNew: boolean
   readonly observations: readonly ProcessObservation[]
   readonly problems: readonly ReportedProblem[]
@@ -25,7 +25,7 @@ export interface RemoteState {
   readonly rebuilding: readonly string[]
   /** The addresses of unreachable machines that were replacing their store when they last reported. */
   readonly lastSeenRebuilding: readonly string[]
-  /** The progress of each reachable machine, by its number. */
+  /** The progress of the key rotation on each reachable machine, by machine number. */
   readonly rotations: Readonly<Record<number, RotationProgress | undefined>>
   /** The external etcd as another machine reports it, because a worker has no access to that etcd. */
   readonly etcd: readonly EtcdEndpointView[] | undefined
@@ -38,7 +38,10 @@ export interface RemoteMachines {
   reachable(): readonly number[]
   /** Exchanges reports with the reachable machines now. @throws CliError if they have removed this one */
   announce(): Promise<void>
-  /** Sends the registry to the reachable control-plane machines. One that misses it gets it by heartbeat. */
+  /**
+   * Sends the registry to the reachable control-plane machines. A machine that misses it gets it with a later
+   * heartbeat.
+   */
   sendRegistry(timeoutMs: number): Promise<void>
   /** Sends a control request to another control-plane machine. @throws CliError */
   forward<T>(

@@ -1,6 +1,6 @@
 /**
- * A real machine that loses power is silent. The host's kernel would instead close the connections of its
- * processes, and refuse new ones.
+ * Keeps the ports of a powered-off process silent, like those of a real machine that has lost power.
+ * Otherwise the host's kernel would close the process's connections, and refuse new ones.
  */
 import { deferred } from '../../lib/platform/async/deferred.ts'
 import { withDeadline } from '../../lib/platform/clock.ts'
@@ -14,8 +14,9 @@ import type { ProcessSpec } from '../definition/cluster-file.ts'
 const connectionsMax = 32
 
 /**
- * Keeps all sockets of a running process open beyond its end, until `close` or the end of the supervisor.
- * @param bequeath has the process call `bequeathSockets` with this port, and returns whether it did
+ * Keeps all sockets of a running process open after the process has exited, until `close` is called or the
+ * supervisor exits. A helper process, the *heir*, inherits them.
+ * @param bequeath makes the process call `bequeathSockets` with this port, and returns whether it did
  */
 export async function holdSockets(
   { clock, log, network, processes }: Platform,

@@ -227,7 +227,7 @@ function memberProblem(
   if (isDiverged(one)) return undefined
   const { text, fix } = stateOf(one)
   const loss = lossOf(one)
-  // A replacement needs a quorum, whose absence has its own advice.
+  // Replacing a member needs a quorum. Without one, the advice for the missing quorum is given instead.
   const lost = (code: string, what: string): ReportedProblem => ({
     ...warning(code, what, fix),
     fixes: quorum ? [replaceFix(name)] : [],
@@ -279,9 +279,9 @@ function stateOf(one: ProcessObservation): { readonly text: string; readonly fix
 }
 
 /**
- * Both histories of a fork may have acknowledged writes, so only the user can choose. Either choice ends in
- * `skedia recover`: the histories have used the same revisions for different objects, so every watcher must
- * list again, which replacing the member would not achieve.
+ * Both histories of a fork may have acknowledged writes, so only the user can choose between them. Either
+ * choice ends in `skedia recover`. Replacing the member would not be enough: the histories have used the same
+ * revisions for different objects, so every watcher must list again.
  */
 function forkProblem(
   forked: ProcessObservation,
@@ -292,8 +292,9 @@ function forkProblem(
   const members = observations.filter(({ view }) => view.kind === 'store')
   const others = members.filter((one) => one.view.phase !== 'down' && !isForked(one))
   const responding = others.filter((one) => memberStatusOf(one)?.isLearner === false)
-  // A recovery is refused while there is a quorum, so `surplus` must stop. The members that stay are one
-  // short of a majority, and overlap each quorum that lacks the forked member.
+  // A recovery is refused while there is a quorum, so the `surplus` members must be stopped. The members that
+  // keep running are one short of a majority, and include a member of every quorum that lacks the forked
+  // member.
   const surplus = responding.slice(diagnoseQuorum(members).majority - 1)
   const stepsTo = (
     purpose: string,

@@ -1,6 +1,7 @@
 /**
  * Keeps a cluster's processes running, unless a fault holds them down. It runs inside `skedia up`. Other
- * commands reach it through `lifecycle/control-server.ts`, and `fault-commands.ts` carries out theirs.
+ * commands reach it through `lifecycle/control-server.ts`, and `fault-commands.ts` carries out the commands
+ * that inject or end faults.
  */
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import type { ReportedProblem } from '../../lib/component/problem.ts'
@@ -50,7 +51,7 @@ export interface SupervisorOptions {
   readonly dir: string
   readonly nodePath: string
   readonly entry: string
-  /** For the commands that its notes suggest. */
+  /** What the user types to run Skedia, for the commands that the supervisor's notes suggest. */
   readonly program: string
   readonly faultToken: string
   /** The environment of the processes. */
@@ -75,7 +76,10 @@ const stopOrder: readonly (readonly ProcessKind[])[] = [
 const stopGraceMs = 5_000
 /** Further consecutive exits of a process are not reported. */
 const notesInRowMax = 3
-/** While a fault is active, pods, nodes and addresses come and go. */
+/**
+ * How often active faults are applied again, because pods, nodes and addresses come and go while a fault
+ * lasts.
+ */
 const faultSyncMs = 1_000
 
 export class Supervisor {
@@ -244,14 +248,14 @@ export class Supervisor {
     await Promise.all(selected.filter((one) => !isHeld(one.name)).map((one) => one.start()))
   }
 
-  /** Starts the processes whose faults ended while an operation did not let them start. */
+  /** Starts the processes whose faults ended at a time when an operation kept them from starting. */
   async startReleased(): Promise<void> {
     const { processes } = this.faults.wanted()
     if (this.views().some(({ name, phase }) => phase === 'down' && !processes.has(name)))
       await this.#syncFaults([])
   }
 
-  /** Leaves no fault in the kernel, and starts no process. */
+  /** Removes all faults from the kernel, without starting the processes that were held down. */
   async closeFaults(): Promise<void> {
     this.faultDriver.close()
     await this.faults
@@ -446,8 +450,9 @@ export class Supervisor {
 }
 
 /**
- * Returns a log whose warnings also become notes, unless they repeat the previous one. Users see only a
- * supervisor's notes. Its log is silent, because its clients warn of every failover.
+ * Returns a log that also passes each warning to `onNote`, unless it repeats the previous warning. Users see
+ * only a supervisor's notes. The supervisor's own log is silenced, because its clients warn of every
+ * failover.
  */
 function notingLog(log: Log, onNote: (note: string) => void): Log {
   let previous = ''

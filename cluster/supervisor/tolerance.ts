@@ -1,9 +1,10 @@
 /**
  * How many members the store can lose, whichever they are. Pure.
  *
- * Counting the leader's followers is not enough, because its successor needs links that carry nothing now.
- * An election is only certain among a majority in which all reach each other: a member that alone reaches a
- * majority may have too short a log to get its votes. The result can therefore be too low, but not too high.
+ * Counting the leader's followers is not enough, because the next leader needs links that are unused now. An
+ * election is certain to succeed only within a majority whose members all reach each other. A single member
+ * that reaches a majority is not enough, because its log may be too short to win their votes. The result can
+ * therefore be too low, but never too high.
  */
 import type { Impairment } from '../../lib/faults/impairments/impairment.ts'
 

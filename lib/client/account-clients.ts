@@ -106,7 +106,10 @@ class AccountToken {
     this.#known = undefined
   }
 
-  /** Callers share one token request. It is aborted when none waits, so a former leader writes nothing. */
+  /**
+   * Concurrent callers share one token request. The request is aborted when the last caller stops waiting, so
+   * that a former leader makes no further write.
+   */
   async #wait(signal: AbortSignal | undefined, fence: Fence | undefined): Promise<string> {
     signal?.throwIfAborted()
     const abort = new AbortController()

@@ -30,7 +30,10 @@ export interface ApiObject {
 export interface Fence {
   /** Read for each attempt. Undefined while the apiservers cannot fence. */
   readonly term: TermId | undefined
-  /** `unsupported`: the apiserver has refused the request because it cannot fence. */
+  /**
+   * Reports what happened to a request. `unsupported` means that the apiserver refused it because it cannot
+   * fence.
+   */
   report(outcome: 'delivered' | 'undelivered' | 'unsupported'): void
   /** A write that carried the term was applied, or was refused because the term has ended. */
   settled?(outcome: 'applied' | 'refused', request: { readonly method: string; readonly path: string }): void
@@ -42,8 +45,8 @@ export interface CallOptions {
   readonly timeoutMs?: number | undefined
   readonly fence?: Fence | undefined
   /**
-   * An eager client sends the request to a second server too if the first is late. Only for a conditional
-   * update of a Lease, which cannot be applied twice.
+   * If set, an eager client also sends the request to a second server when the first server is late. Use this
+   * only for a conditional update of a Lease, which cannot be applied twice.
    */
   readonly isHedged?: boolean | undefined
   /** Receives the headers of each response, whatever its status. */
@@ -63,7 +66,7 @@ export interface WriteOptions extends CallOptions {
 export interface PatchOptions extends WriteOptions {
   readonly type: 'json' | 'merge' | 'strategic' | 'apply'
   readonly subresource?: string | undefined
-  /** Apply only: take fields that another manager owns. */
+  /** For server-side apply only: takes over the fields that another manager owns. */
   readonly force?: boolean | undefined
 }
 
@@ -87,7 +90,7 @@ export interface CollectionOptions extends SelectorOptions {
 }
 
 export interface ListOptions extends CallOptions, CollectionOptions {
-  /** Absent: consistent. "0": whatever the server's cache has. */
+  /** If absent, the read is consistent. With "0", it returns whatever the server's cache has. */
   readonly resourceVersion?: string | undefined
   readonly resourceVersionMatch?: 'Exact' | 'NotOlderThan' | undefined
   readonly limit?: number | undefined
@@ -97,8 +100,8 @@ export interface ListOptions extends CallOptions, CollectionOptions {
 export interface WatchOptions extends CollectionOptions, Pick<CallOptions, 'fence'> {
   readonly resourceVersion?: string | undefined
   /**
-   * With `CatchUp`, a bookmark with `isInitialEventsEnd` follows the writes that preceded the request. Other
-   * apiservers than Skedia's refuse it with 422.
+   * With `CatchUp`, a bookmark with `isInitialEventsEnd` follows the writes that preceded the request. Only
+   * Skedia's apiserver supports `CatchUp`; others refuse it with 422.
    */
   readonly resourceVersionMatch?: 'NotOlderThan' | 'CatchUp' | undefined
   readonly allowWatchBookmarks?: boolean | undefined
@@ -202,11 +205,17 @@ export interface ApiClientConfig {
   readonly userAgent: string
   /** Further requests wait in the client. Watches, Leases and Events do not count. Default: unlimited. */
   readonly inFlightMax?: number | undefined
-  /** A further limit, shared with other clients. It also counts Events, and refuses Normal ones when full. */
+  /**
+   * A second limit on requests in flight, which is shared with other clients. Unlike `inFlightMax`, it also
+   * counts Events, and Events of type Normal are refused while the limit is reached.
+   */
   readonly sharedInFlight?: Semaphore | undefined
   /** One of `servers`, which an eager client uses whenever it is ready. */
   readonly localServer?: string | undefined
-  /** If set, the client leaves a silent or unready server within 2 s, and abandons its requests there. */
+  /**
+   * If set, the client switches to another server within 2 s when its server is silent or not ready, and
+   * abandons the requests that are in flight there.
+   */
   readonly isEager?: boolean | undefined
   /** A server with open watches is probed after this long without data. Default: 5 s, or 1 s if eager. */
   readonly probeAfterMs?: number | undefined

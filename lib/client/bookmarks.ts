@@ -1,4 +1,7 @@
-/** Asks for bookmarks on a client's open watches, which share one request (`lib/api/bookmark-request.ts`). */
+/**
+ * Requests bookmarks for a client's open watches, several watches per request
+ * (`lib/api/bookmark-request.ts`).
+ */
 import { bookmarksPath, type BookmarksResponse } from '../api/bookmark-request.ts'
 import { trusted } from '../api/meta/json.ts'
 import { ApiError } from '../api/meta/status.ts'

@@ -23,7 +23,8 @@ export function compacting<T extends ApiObject>(
   const compact = (object: T): T => {
     const { managedFields, ...metadata } = object.metadata
     const trimmed = managedFields === undefined ? object : { ...object, metadata }
-    // A list is in order of names, and changes come in bursts, so the last object is probably a sibling.
+    // Lists are sorted by name and changes come in bursts, so the previous object probably belongs to the
+    // same workload.
     share(trimmed, last, cache.get(metadata.namespace, metadata.name ?? ''))
     last = trimmed
     return trimmed
@@ -49,7 +50,8 @@ export function compacting<T extends ApiObject>(
  * `value`, after replacing its parts likewise.
  */
 export function share(value: unknown, first: unknown, second: unknown): unknown {
-  // Return the other value, because two equal strings can still be separate copies in memory.
+  // Return `first` or `second` and not `value`, because two equal strings can still be separate copies in
+  // memory.
   if (value === first) return first
   if (value === second) return second
   if (!isTree(value) || Object.isFrozen(value)) return value

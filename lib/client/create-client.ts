@@ -9,7 +9,10 @@ export interface PooledApiClient extends ComponentClient {
   readonly pool: ServerPool
 }
 
-/** Opens no connection yet. With the `pool` of another client, both choose and leave servers together. */
+/**
+ * Creates a client without opening a connection. Two clients that share a `pool` use the same server, and
+ * fail over together.
+ */
 export function createApiClient(
   platform: ClientPlatform,
   config: ApiClientConfig,

@@ -39,7 +39,7 @@ export interface EventSourceOptions {
   readonly host?: string | undefined
 }
 
-/** Events waiting to be written; beyond it new ones are dropped. */
+/** The maximum number of events that wait to be written. Further events are dropped. */
 export const eventQueueLengthMax = 1000
 const attemptsMax = 6
 const retryBaseMs = 500

@@ -29,7 +29,10 @@ export interface CacheChange<T> {
   readonly before: T | undefined
   readonly after: T | undefined
   readonly revision: number
-  /** A list made the change. It happened at `revision` or earlier, and others may have been skipped. */
+  /**
+   * The change came from a list, not from a watch event. It happened at `revision` or earlier, and
+   * intermediate changes may have been skipped.
+   */
   readonly isListed: boolean
 }
 

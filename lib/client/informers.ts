@@ -16,7 +16,10 @@ import { trusted } from '../api/meta/json.ts'
 
 export interface InformerScope extends CollectionOptions {
   readonly namespace?: string | undefined
-  /** For a kind that an older apiserver neither serves nor grants access to. Nothing then waits for it. */
+  /**
+   * Set this for a kind that an older apiserver may not serve, or may forbid. In either case, nothing waits
+   * for the informer to sync.
+   */
   readonly isOptional?: boolean
 }
 
@@ -35,13 +38,13 @@ export interface Informers {
   start(): void
   /** Each started informer counts as not synced until it includes every write that preceded this call. */
   catchUp(): void
-  /** `SharedInformer.current` for all informers. */
+  /** Calls `SharedInformer.current` on every informer, and resolves when all of them are current. */
   current(signal: AbortSignal): Promise<void>
-  /** Resolves when `only`, or else all informers, have synced. @throws the signal's reason */
+  /** Resolves when the informers in `only` (default: all) have synced. @throws the signal's reason */
   waitForSync(signal?: AbortSignal, only?: ReadonlySet<Syncing>): Promise<void>
   /** Like `waitForSync`, but does not wait for an informer whose list or watch has failed. */
   waitForAttempt(signal: AbortSignal, only: ReadonlySet<Syncing>): Promise<void>
-  /** Describes one of `only`, or else of all informers, whose lists or watches keep failing. */
+  /** Describes an informer in `only` (default: all) whose lists or watches keep failing, if there is one. */
   stall(only?: ReadonlySet<Syncing>, degree?: StallDegree): string | undefined
 }
 

@@ -123,7 +123,7 @@ async function parseText(text: string): Promise<unknown> {
     try {
       return JSON.parse(text)
     } catch {
-      // It may be a YAML flow mapping.
+      // Text that is not valid JSON may still be a YAML flow mapping, so go on to the YAML parser.
     }
   }
   const { parseYaml } = await import('../api/meta/yaml.ts')

@@ -2,8 +2,8 @@
  * An informer whose reader must say how old the data may be (docs/decisions/caches.md).
  *
  * A watch can fall behind without any error, so a cache never knows by itself that it is current. It is
- * current only for a reader that has just made it catch up. It takes the first of these ways that the
- * apiserver supports: a bookmark on the open watch, a new watch with `CatchUp`, or a new list.
+ * current only for a reader that has just made it catch up. To catch up, the cache uses the first of these
+ * that the apiserver supports: a bookmark on the open watch, a new watch with `CatchUp`, or a new list.
  */
 import { ApiError, isNotFound, serviceUnavailable } from '../api/meta/status.ts'
 import { assert, AssertionFailed, messageOf } from '../platform/assert.ts'
@@ -21,8 +21,9 @@ import { Cache, type CacheChange, type Informer, type InformerHandler } from './
 import { type ReflectorOptions, type ReflectorTarget, runReflector } from './reflector.ts'
 
 /**
- * Only a `loaded` cache follows its collection. In any other state, it proves no absence. `failing` stands
- * for every error but 403 and 404, and for a watch that is silent although a reader waits.
+ * Only a `loaded` cache follows its collection. In any other state, an object that is missing from the cache
+ * may still exist. `failing` stands for every error but 403 and 404, and for a watch that stays silent while
+ * a reader waits for it.
  */
 export type CacheState = 'loading' | 'loaded' | 'not served' | 'forbidden' | 'failing'
 
@@ -44,7 +45,9 @@ export interface SharedInformer<T> extends Pick<Informer<T>, 'hasSynced' | 'onCh
   readonly stale: Informer<T>
   /** Like `stale`, but empty until the first list. It suits a reader that only uses what it finds. */
   readonly orEmpty: Informer<T>
-  /** If a reader has given up on its watch, the cache replaces that with a list when it next catches up. */
+  /**
+   * If a reader has timed out waiting for the watch, makes the cache's next restart begin with a new list.
+   */
   listIfSilent(): void
   /** Calls `recorder` for each later change. Returns a function that removes it. */
   record(recorder: (change: CacheChange<T>) => void): () => void
@@ -55,7 +58,7 @@ export interface InformerGroup {
   readonly platform: Pick<ClientPlatform, 'clock' | 'random' | 'log'>
   readonly tasks: TaskGroup
   readonly onSynced: () => void
-  /** The number of calls on the stack that run handlers. */
+  /** How many calls that run event handlers are on the stack. It is above 0 while a handler runs. */
   handlerDepth: number
 }
 
@@ -67,11 +70,14 @@ export interface InformerGroup {
 export type StallDegree = 'delayed' | 'broken'
 /** The failures that make a cache `broken`. This many fit into `deadlinesMs.stall` if each is immediate. */
 const brokenFailuresMin = 5
-/** A watch that owes a bookmark, and is silent for this long, is opened again. */
+/** A watch is reopened if it delivers nothing for this long while a requested bookmark is outstanding. */
 const bookmarkSilenceMs = 2000
 
 export interface CacheSource<T> extends Omit<ReflectorOptions<T>, 'target' | 'progress' | 'catchUpFrom'> {
-  /** An extension server has the objects. It knows neither bookmarks on request nor `CatchUp`. */
+  /**
+   * The objects are served by an aggregated apiserver, which supports neither requested bookmarks nor
+   * `CatchUp`.
+   */
   readonly isAggregated?: boolean
 }
 
@@ -79,7 +85,10 @@ export interface CacheSource<T> extends Omit<ReflectorOptions<T>, 'target' | 'pr
 interface Attempt {
   readonly end: (failure?: unknown) => void
   timer: Timer | undefined
-  /** What the attempt waits for: the apiserver's answer, then the revision in it, or else a new reflector. */
+  /**
+   * What the attempt waits for. `revision`: the response to the request for a bookmark. A number: the cache
+   * must reach that revision. `new watch`: a restarted reflector must catch up.
+   */
   awaited: 'revision' | number | 'new watch'
 }
 
@@ -200,7 +209,10 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
       })
   }
 
-  /** Set while its lists or watches keep failing, or while a watch is silent although a reader waits. */
+  /**
+   * Describes the problem while the cache's lists or watches keep failing, or while its watch stays silent
+   * although a reader waits. Otherwise undefined.
+   */
   stall(degree: StallDegree = 'delayed'): string | undefined {
     const { reason, failureCount } = this.#progress
     if (degree === 'broken' && failureCount < brokenFailuresMin) return undefined
@@ -216,7 +228,8 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
   async #attemptCatchUp(): Promise<void> {
     const { signal } = this.#group.tasks
     signal.throwIfAborted()
-    // The readers that were queued behind a silent attempt do not wait for a second deadline.
+    // Readers that were queued behind an attempt that has timed out fail at once, instead of waiting for a
+    // second timeout.
     if (this.#hasJustTimedOut) throw serviceUnavailable(this.stall() ?? `${this.#source.name} is silent`)
     const { promise, resolve: end } = deferred<unknown>()
     const attempt: Attempt = { end, timer: undefined, awaited: 'revision' }
@@ -236,13 +249,16 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
     sometimes('informer: a watch is opened again in order to catch up', revision === undefined)
     if (revision === undefined) return this.#restart()
     attempt.awaited = revision
-    // A new leader does nothing until it has caught up, so it gives up on a watch sooner.
+    // A new leader does nothing until its caches have caught up, so it reopens a silent watch sooner.
     const silenceMs = this.#catchUpCount > 0 ? silencesMs.requests : bookmarkSilenceMs
     this.#whenSilent(attempt, silenceMs, () => this.#restart())
     this.#noteProgress(false)
   }
 
-  /** Calls `then` once the cache has not advanced for `silenceMs`. A long backlog is no silence. */
+  /**
+   * Calls `then` once the cache has not advanced for `silenceMs`. The timer restarts if the cache has
+   * advanced, so working through a long backlog does not count as silence.
+   */
   #whenSilent(attempt: Attempt, silenceMs: number, then: () => void): void {
     const version = this.#cache.resourceVersion()
     attempt.timer?.cancel()
@@ -258,7 +274,8 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
       this.#hasJustTimedOut = true
       this.#enter('failing')
       attempt.end(new DeadlineExceeded('waiting for the watch', deadlinesMs.request))
-      // A new watch marks when it has caught up, which ends the silence even if no reader waits by then.
+      // Open a new watch. It reports when it has caught up, which clears `#isSilent` even if no reader is
+      // waiting by then.
       if (attempt.awaited !== 'new watch') this.#restart()
     })
   }
@@ -307,7 +324,8 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
   #client(ending: AbortSignal): ReflectorOptions<T>['client'] {
     const { list, watch } = compacting(this.#source.client, this.#cache)
     return {
-      // Stop the timer, as each page has a deadline. One for all pages could restart a long list forever.
+      // Stop the attempt's timer, because each page has its own deadline. A single deadline for all pages
+      // could restart a long list forever.
       list: (page) => {
         this.#attempt?.timer?.cancel()
         return list(page)
@@ -320,7 +338,8 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
           stream.cancel()
           if (this.#watch !== stream) return
           this.#watch = undefined
-          // The bookmark that the attempt has asked for would have come on this watch.
+          // The bookmark that the attempt has requested would have arrived on this watch, so the attempt
+          // needs a new one.
           if (this.#attempt && this.#attempt.awaited !== 'new watch') this.#restart()
         }
         return { read: stream.read, cancel }

@@ -45,9 +45,9 @@ export interface ReflectorOptions<T> {
   /** Receives the outcome of each list and watch. */
   readonly progress?: StallRecord
   /**
-   * The version of a copy that the target already has. The target then gets either the changes since then and
-   * a bookmark with `isInitialEventsEnd`, or a new list. Both include all writes before the reflector's
-   * start.
+   * The resourceVersion of a copy that the target already has. The target then gets either the changes since
+   * that version and a bookmark with `isInitialEventsEnd`, or a new list. Either way, its copy then includes
+   * all writes that preceded the start of the reflector.
    */
   readonly catchUpFrom?: string | undefined
   readonly resourceVersionOf: (object: T) => string
@@ -91,7 +91,8 @@ export async function runReflector<T>(
       }
     } finally {
       stream.cancel()
-      // Reset after an error too. Otherwise each failover would double the next delay of a quiet resource.
+      // Reset the backoff even if the watch ended with an error. Otherwise each failover would double the
+      // next delay for a resource that seldom changes.
       if (hasLasted()) backoff.reset()
     }
     if (!hasLasted()) throw new Error('the watch ended immediately')
@@ -127,7 +128,8 @@ export async function runReflector<T>(
       options.target.fail?.(error)
       // Log a short failure quietly: a CRD may be deleted, or the roles of a new cluster may not exist yet.
       platform.log[progress.reason ? level() : 'debug']('watch interrupted', fields)
-      // A failure that has lasted will not end by itself, so retrying it is polling; see `pollingClock`.
+      // A failure that has lasted for a while will not end by itself, so further retries count as polling;
+      // see `pollingClock`.
       const clock = progress.reason ? polling : platform.clock
       await sleep(clock, retryAfterMs(error) + backoff.nextMs(), signal).catch(() => {})
     }

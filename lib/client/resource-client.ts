@@ -70,7 +70,10 @@ function callOf({ signal, timeoutMs, fence, isHedged, onHeaders }: CallOptions =
   return { signal, timeoutMs, fence, isHedged, onHeaders }
 }
 
-/** Asks for metadata only, but accepts whole objects, because an aggregated apiserver may offer no less. */
+/**
+ * Asks for metadata only, but also accepts whole objects, because an aggregated apiserver may serve nothing
+ * else.
+ */
 function acceptOf({ isMetadataOnly }: CollectionOptions, kind: string): string | undefined {
   return isMetadataOnly ? `application/json;as=${kind};g=meta.k8s.io;v=v1,application/json` : undefined
 }

@@ -1,19 +1,19 @@
 /**
  * Chooses an apiserver, and detects one that has stopped working.
  *
- * A freeze or a partition causes no error on a connection. So a silent server on which something waits is
- * probed, much as client-go sends HTTP/2 pings. If the probe times out, its watches fail and the next server
- * is preferred. Behind a load balancer the probe may reach a different apiserver than the watch; there the
- * watch's `timeoutSeconds` is the bound.
+ * A freeze or a partition causes no error on a connection. So the pool probes a server that stays silent
+ * while a request or watch waits for it, much as client-go sends HTTP/2 pings. If the probe times out, the
+ * server's watches fail and the next server is preferred. Behind a load balancer, the probe may reach a
+ * different apiserver than the watch, and then only the watch's `timeoutSeconds` ends the wait.
  *
- * An *eager* pool with several servers probes readiness, and much sooner. It leaves a server that is unready
- * or late only for one that has just responded promptly, so a cluster that is slow everywhere moves nobody.
- * Its watches move first, because they resume without loss. Later it also abandons the requests in flight
- * there, which suits only callers that retry. It probes soonest while a request waits, and latest when its
- * watches have had little traffic.
+ * An *eager* pool with several servers probes `/readyz` instead of `/livez`, and does so much sooner: soonest
+ * while a request waits, and latest when its watches have had little traffic. It leaves a server that is
+ * unready or late only if another server has just responded promptly, so no client moves when the whole
+ * cluster is slow. The watches move first, because they resume without loss. Later the pool also abandons the
+ * requests in flight on that server, which suits only callers that retry.
  *
- * If one of its servers is *local*, an eager pool starts there, and returns there with its watches. The loss
- * of another machine then does not interrupt this process.
+ * If one of its servers is *local*, an eager pool starts with that server, and moves its requests and watches
+ * back when the server recovers. The loss of another machine then does not interrupt this process.
  */
 import { codeOf, messageOf } from '../platform/assert.ts'
 import { sometimes } from '../platform/instrumentation/coverage.ts'
@@ -38,16 +38,25 @@ const halfLifeMs = 5000
  */
 const idleSilenceMs = 2500
 const busySilenceMs = 500
-/** Watches leave a server whose probe takes this much longer than `watchTolerance` times its recent ones. */
+/**
+ * Watches leave a server whose probe takes longer than this plus `watchTolerance` times its slowest recent
+ * probe.
+ */
 const watchPatienceMs = 500
 const watchTolerance = 5
 
-/** The local server must pass this many probes in a row, so that one which flaps moves nobody. */
+/**
+ * The pool returns to the local server after this many consecutive good probes, so that a flapping server
+ * does not move clients back and forth.
+ */
 const passesBeforeReturn = 2
 
 interface Fail {
   (error: NetworkError): void
-  /** A pinned stream stays with its server for as long as that works. */
+  /**
+   * A pinned stream does not move with the other watches. It stays until its server is considered to have
+   * failed.
+   */
   readonly isPinned?: boolean
 }
 
@@ -75,7 +84,10 @@ export interface ServerPoolOptions extends Pick<Platform, 'clock' | 'log'> {
   readonly silenceMs?: number | undefined
 }
 
-/** The servers of one process, the preferred one, and what waits for each. */
+/**
+ * The apiservers that one process knows, which of them it prefers, and the requests and watches that wait for
+ * each.
+ */
 export class ServerPool {
   readonly servers: readonly string[]
   readonly #options: ServerPoolOptions
@@ -84,11 +96,14 @@ export class ServerPool {
   readonly #byUrl: ReadonlyMap<string, Server>
   readonly #contact: StallRecord
   readonly #traffic = new TrafficGauge()
-  /** Whether there was traffic at the time of the last response or event. */
+  /** Whether traffic was heavy at the time of the last response or event. */
   #wasBusy = false
   #preferred: number
   readonly #local: Server | undefined
-  /** The probes of the local server while another is preferred. */
+  /**
+   * The consecutive good probes of the local server, and the time of the last probe, while the pool waits to
+   * return to it.
+   */
   readonly #absence = { passes: 0, probedMs: Number.NEGATIVE_INFINITY }
   #isClosed = false
 
@@ -137,14 +152,17 @@ export class ServerPool {
     if (this.#local && server !== this.#local) this.#tryReturn(this.#local, nowMs)
   }
 
-  /** Records watch events. They prove no health while a request waits, as only one direction may be cut. */
+  /**
+   * Records that watch events arrived from `url`. While a request waits, an eager pool does not take them as
+   * a sign of health, because the link may be cut in one direction only.
+   */
   noteEvents(url: string): void {
     if (!this.#isEager || this.#byUrl.get(url)?.requests.size === 0) this.noteActivity(url)
   }
 
   /** Records a connection failure: fails the server's streams and moves on to the next server. */
   failed(url: string, error: NetworkError): void {
-    // The failure of the local server is no outage while another server is in use.
+    // A failure of the local server does not count as an outage while another server is in use.
     if (url !== this.#local?.url || url === this.current()) this.#contact.failed(error.message)
     if (url === this.current()) this.#preferred = (this.#preferred + 1) % this.servers.length
     failAll(this.#byUrl.get(url)?.streams, error)
@@ -269,7 +287,10 @@ export class ServerPool {
     return server.probe
   }
 
-  /** Moves to another server if that responds promptly. Pinned streams move only with `everything`. */
+  /**
+   * Moves away from `server` if another server responds promptly to a probe. Requests and pinned streams move
+   * only if `moved` is `everything`.
+   */
   #suspect(server: Server, reason: string, moved: 'watches' | 'everything'): void {
     if (!this.#isEager || this.#isClosed || server.requests.size + server.streams.size === 0) return
     const { clock, log } = this.#options

@@ -140,12 +140,14 @@ export class ApiTransport {
   }
 
   /**
-   * Also sends a late request to a second server, whose response counts only if it is a success. The first
-   * request stays open, so that the pool notices a silent server.
+   * Sends a request, and sends it to a second server too if the response is late. The second server's
+   * response counts only if it is a success. The first request stays open, so that the pool notices a silent
+   * server.
    */
   #hedged(request: TransportRequest): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      // Chosen now: if the pool moves meanwhile, its alternative may be the server of the first request.
+      // Choose the second server now. If the pool fails over meanwhile, its alternative may be the server of
+      // the first request.
       const server = this.pool.alternative()
       let second: AbortController | undefined
       const timer = stretched(livenessClock(this.platform.clock)).setTimer(silencesMs.requests, () => {
@@ -211,7 +213,8 @@ export class ApiTransport {
       response.body.cancel()
       onFail(error)
     }
-    // Pin a leader's watch of its Lease to its server, because the end of that watch alarms the standbys.
+    // Pin a leader's watch of its Lease to its server, because the standbys suspect the leader when that
+    // watch ends.
     const isPinned = request.fence !== undefined && leasePath.test(request.path)
     const forget = this.pool.add(server, 'streams', Object.assign(fail, { isPinned }))
     return {
@@ -290,7 +293,8 @@ export class ApiTransport {
     signal: AbortSignal,
   ): Promise<HttpClientResponse> {
     const { method, path, fence } = request
-    // Of a leader's reads, only the watch of its Lease names the term: the apiserver reports when it breaks.
+    // Every write names the term. The only read that does is the leader's watch of its Lease, so that the
+    // apiserver can tell the standbys when that watch breaks.
     const term =
       method !== 'GET' || (leasePath.test(path) && path.includes('watch=true')) ? fence?.term : undefined
     const startMs = this.platform.clock.monotonicMs()
@@ -344,8 +348,8 @@ export function isTooLarge(error: unknown): boolean {
 }
 
 /**
- * A server that knows the deadline rejects a queued request with 429 in time. Otherwise the client would time
- * out without knowing the outcome, and move all its watches to another server.
+ * Tells the server the request's deadline, so that it can reject a queued request with 429 in time. Otherwise
+ * the client would time out without knowing the outcome, and move all its watches to another server.
  */
 function withTimeout(path: string, timeoutMs: number): string {
   return `${path}${path.includes('?') ? '&' : '?'}timeout=${Math.floor(timeoutMs / 1000) + 1}s`
@@ -392,7 +396,10 @@ const reasonByCode: ReadonlyMap<number, string> = new Map([
   [504, 'Timeout'],
 ])
 
-/** The write of a term that has ended is refused as a conflict on the Lease, and not on its own object. */
+/**
+ * Whether a conflict is about the leader's Lease and not about the written object. That is how the apiserver
+ * refuses the write of a term that has ended.
+ */
 function isAboutLease(text: string, term: TermId | undefined): boolean {
   const details = term && statusIn(text)?.details
   return details?.kind === 'leases' && details.name === term?.leaseName

@@ -5,8 +5,8 @@
  * - A key that is added several times before it is taken is returned once.
  * - A key is never processed concurrently. If it is added during processing, it is requeued after `done`.
  * - `addAfter` keeps the earliest time for each key. `addRateLimited` waits base * 2^failures.
- * - A held queue only collects keys. After `release` they are added a few at a time, the latest first,
- *   so that they delay no new work.
+ * - A held queue only collects keys. After `release`, those keys are queued a few at a time, the latest
+ *   first, so that they do not delay new work.
  * - After `close`, adds are ignored and `next` returns undefined.
  * - Each key appears once, so the length is bounded by the number of objects.
  */

@@ -24,8 +24,8 @@ export function fullDiskError(error: unknown, dir?: string): CliError | undefine
 export function isDiskFull(error: unknown): boolean {
   if (!(error instanceof Error)) return false
   if (['ENOSPC', 'EDQUOT', 'E_DISK_FULL'].includes(codeOf(error) ?? '')) return true
-  // The name matters, because in a StoreError `no-space` can also mean that the store has reached its own
-  // quota.
+  // Check the error's name too, because the code `no-space` of a StoreError can also mean that the store has
+  // reached its quota.
   if (error.name === 'BackendError' && codeOf(error) === 'no-space') return true
   // LevelDB and other programs pass on only the text of the system's error.
   const isForeign = error.name === 'BackendError' || error.name === 'ProcessError'

@@ -50,7 +50,7 @@ export function skediaCommandOf(
 ): string {
   const manager = env['npm_config_user_agent']?.split('/')[0]
   const managed = `${{ pnpm: 'pnpm exec', yarn: 'yarn' }[manager ?? ''] ?? 'npx'} skedia`
-  // A package manager extends the PATH only for its own children.
+  // A package manager adds Skedia to the PATH only for its own child processes, and not for the user's shell.
   if (manager !== undefined || env['npm_command'] !== undefined) return managed
   const isOnPath = env['PATH']?.split(':').some((directory) => files.exists(`${directory}/skedia`)) ?? true
   return isOnPath ? 'skedia' : `node ${quoted(entry)}`

@@ -38,7 +38,8 @@ export function grantFor(files: Files, { cluster, dir }: FoundCluster, machine: 
   const isControlPlane = machine.role === 'control-plane'
   const settings = {
     ...clusterSettingsOf(cluster),
-    // Any address but 0.0.0.0 belongs to this machine alone, so the new one must not publish on it.
+    // Any address but 0.0.0.0 belongs to this machine alone, so the joining machine must not publish ports on
+    // it.
     publishAddress: cluster.publishAddress === '0.0.0.0' ? cluster.publishAddress : undefined,
     nodeIdentities: undefined,
     configKeys: undefined,
@@ -65,7 +66,10 @@ export function grantFor(files: Files, { cluster, dir }: FoundCluster, machine: 
   return { settings: { ...settings, ...attached }, files: granted }
 }
 
-/** The registry alone decides the names in these certificates. */
+/**
+ * Issues the certificates of a worker. The names in them come from the registry, never from the worker's
+ * request.
+ */
 export async function issueWorkerCertificates(
   { platform, cluster, dir, certificates }: ManagedCluster,
   machine: MachineRecord,

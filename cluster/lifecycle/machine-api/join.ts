@@ -33,10 +33,13 @@ interface JoinOptions {
   readonly name: string
   readonly server: Address
   readonly token: string
-  /** Default: as before, or the address from which the server sees this machine connect. */
+  /**
+   * Default: the address of an earlier join, or else the address from which the server sees this machine
+   * connect.
+   */
   readonly address: string | undefined
   readonly nodeName?: string | undefined
-  /** For each request. */
+  /** The timeout of each request. */
   readonly timeoutMs: number
   readonly signal: AbortSignal
 }

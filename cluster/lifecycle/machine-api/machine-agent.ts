@@ -37,7 +37,10 @@ export interface MachineHeartbeatResponse {
 }
 
 const heartbeatMs = 1_000
-/** A timeout doubles each time that it expires, so that a slow machine can finish an exchange. */
+/**
+ * The initial timeout of a heartbeat. It doubles each time that it expires, so that a slow machine can finish
+ * an exchange.
+ */
 const heartbeatTimeoutMinMs = 4_000
 const heartbeatTimeoutMaxMs = 16_000
 
@@ -49,14 +52,14 @@ export class MachineAgent implements RemoteMachines {
   /** By machine number: exchanges in flight. An unreachable machine must not delay the others. */
   readonly #exchanges = new Map<number, Promise<void>>()
   #local: Pick<MachineReport, 'observations' | 'etcd'> = { observations: [] }
-  /** By machine number. */
+  /** The current timeout of a heartbeat, by machine number. */
   readonly #timeoutsMs = new Map<number, number>()
   #store: { readonly key: string; readonly client: StoreClient } | undefined
   #noting: Promise<void> | undefined
   #newest: MachineRegistry | undefined
   #appliedVersion = 0
   #isUnlisted = false
-  /** The machine that has refused this one as removed. */
+  /** The machine that has refused a heartbeat because this machine was removed from the cluster. */
   #remover: MachineRecord | undefined
 
   constructor(managed: ManagedCluster) {
@@ -94,7 +97,8 @@ export class MachineAgent implements RemoteMachines {
     })
     const clock = livenessClock(managed.platform.clock)
     managed.repeat(onFailure, heartbeatMs, () => this.#beat(), clock)
-    // Heartbeats spread changes too, but the machine that made one may be lost before it sends any.
+    // Heartbeats spread changes of the registry too, but the machine that made a change may fail before its
+    // next heartbeat.
     if (!isWorker(managed.cluster))
       managed.repeat(onFailure, 5 * heartbeatMs, () => this.#readRegistry(), clock)
   }
@@ -193,7 +197,8 @@ export class MachineAgent implements RemoteMachines {
     timeoutMs?: number,
   ): Promise<void> {
     const { platform, cluster } = this.#managed
-    // A client for the old members could reach the store that a recovery has abandoned.
+    // Replace the client when the members change. A client for the old members could reach the store that a
+    // recovery has abandoned.
     const key = JSON.stringify([cluster.token, memberAddressesOf(cluster)])
     if (this.#store?.key !== key) {
       const obsolete = this.#store
@@ -205,8 +210,8 @@ export class MachineAgent implements RemoteMachines {
   }
 
   /**
-   * Records in the background that a machine runs at this address. Its next heartbeat repeats a failed
-   * attempt.
+   * Records in the background that a machine runs at this address. If that fails, the machine's next
+   * heartbeat causes another attempt.
    */
   noteContact(machine: MachineRecord): void {
     const { registry } = this.#managed.cluster
@@ -281,7 +286,8 @@ export class MachineAgent implements RemoteMachines {
         { timeoutMs },
       )
       this.#timeoutsMs.set(peer.number, Math.max(heartbeatTimeoutMinMs, 0.9 * timeoutMs))
-      // The peer read its clock during the round trip. Only a difference beyond that is certain.
+      // The peer read its clock at some time between this machine's request and now, so only the part of the
+      // offset outside that interval is certain.
       const offsetMs =
         Math.max(0, report.wallMs - this.#managed.platform.clock.wallMs()) +
         Math.min(0, report.wallMs - sent.wallMs)
@@ -291,13 +297,16 @@ export class MachineAgent implements RemoteMachines {
       // After any other failure, the peer's last report becomes stale.
       if (error instanceof DeadlineExceeded)
         this.#timeoutsMs.set(peer.number, Math.min(heartbeatTimeoutMaxMs, 2 * timeoutMs))
-      // The refusal may be meant for a registry that a recovery on this machine has replaced since.
+      // Ignore the refusal if a recovery on this machine has replaced the registry since the heartbeat was
+      // sent.
       const isCurrent = sent.registryVersion === this.#managed.cluster.registry?.version
       if (error instanceof CliError && error.code === 'E_MEMBER_REMOVED' && isCurrent) this.#remover = peer
     }
   }
 
-  /** Takes over a newer registry, and leaves the cluster if that does not list this machine. */
+  /**
+   * Adopts a newer registry. If the new registry does not list this machine, the machine leaves the cluster.
+   */
   async adopt(registry: MachineRegistry | undefined): Promise<void> {
     const { cluster } = this.#managed
     if (newerRegistry(cluster.registry, registry) === cluster.registry) return
@@ -339,7 +348,7 @@ export class MachineAgent implements RemoteMachines {
     if (running.length > 0) await stopPods({ ...platform, log: managed.supervisor.log }, managed)
   }
 
-  /** @throws CliError E_MEMBER_REMOVED, after it has left */
+  /** Leaves the cluster if this machine has been removed. @throws CliError E_MEMBER_REMOVED in that case */
   async #requireListed(): Promise<void> {
     if (!this.#isRemoved) return
     await this.#leave()

@@ -90,8 +90,8 @@ async function route(managed: ManagedCluster, agent: MachineAgent, request: Http
 
   const { registry } = managed.cluster
   const digest = hexDigestOf(platform.crypto, credential)
-  // A machine that was admitted again runs as the removed one until it has installed its grant, so its
-  // `sinceVersion` must match too.
+  // A machine that was removed and admitted again keeps its old identity until it has installed its new
+  // grant. Comparing `sinceVersion` too tells the two identities apart.
   const since = valueAt(body, ['sinceVersion'])
   const caller = registry?.machines.find(
     (one) => hasSecret(one, digest) && (since ?? one.sinceVersion) === one.sinceVersion,

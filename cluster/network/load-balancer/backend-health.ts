@@ -82,9 +82,9 @@ export function shouldEvict(health: BackendHealth, circumstances: HealthContext)
   /** Whether one timeout and `moreMs` have passed since `startMs`. */
   const isOver = (startMs: number, moreMs = 0): boolean =>
     nowMs - startMs >= stretchMs(timeoutMs + moreMs, slowdown)
-  // All backends fail together when the store does, and all seem late when the load balancer is. Moving the
-  // clients helps only if another backend has been ready for a whole timeout, and has passed a check since
-  // this backend failed.
+  // All backends fail together when the store fails, and all seem late when the load balancer itself is late.
+  // Moving the clients helps only if another backend has been ready for a whole timeout, and has passed a
+  // check since this backend failed.
   const hasAlternative = backends.some(
     (other) => other.kind === 'ready' && isOver(other.sinceMs) && other.checkedMs > health.sinceMs,
   )

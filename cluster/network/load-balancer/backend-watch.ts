@@ -19,7 +19,10 @@ export interface BackendWatch extends ObservedBackend {
 
 type WatchPlatform = Pick<Platform, 'clock' | 'log' | 'network'>
 
-/** Under load, some request is nearly always unanswered. Only a silence this long causes an early check. */
+/**
+ * Under load, some request is nearly always unanswered, so an early health check needs a silence of at least
+ * this long.
+ */
 const suspiciousSilenceMs = 20
 /** If a health check takes longer than this, the load balancer looks at the backend's process. */
 const lateCheckMs = 50
@@ -65,8 +68,8 @@ export async function watchBackend(
 }
 
 /**
- * Waits for the next health check. The wait ends early if a client's request is unanswered. Such requests are
- * looked for only if a client has sent something recently, so an idle backend costs no extra timer.
+ * Waits for the next health check. The wait ends early if a client's request is unanswered. The wait checks
+ * for such requests only if a client has sent something recently, so an idle backend costs no extra timer.
  */
 async function untilCheckIsDue(clock: Clock, backend: BalancedServer, signal: AbortSignal): Promise<void> {
   const looks = clock.monotonicMs() - backend.lastRequestMs < silencesMs.requests ? 5 : 1
@@ -146,8 +149,9 @@ async function checkOnce(
 }
 
 /**
- * How long a backend must fail before it is evicted. If even the nearest other apiserver is far away, the
- * store's members are too, and a few lost packets can keep a healthy apiserver from its store for seconds.
+ * How long a backend must fail before it is evicted. If even the nearest other apiserver has a long round
+ * trip, so do the store's members, and a few lost packets can then cut a healthy apiserver off from the store
+ * for seconds.
  */
 function patienceMs({ backend, pool, timeout }: BackendWatch): number {
   const others = pool.backends.filter((other) => other !== backend && other.health.kind === 'ready')

@@ -28,7 +28,7 @@ export class BalancerAddresses {
   readonly #rules: BalancerRules
   /** Undefined until `set` is called. Meanwhile the kernel keeps the rules that an earlier process wrote. */
   #balancers: readonly Balancer[] | undefined
-  /** By the id of a port, the addresses of the endpoints that get new flows. */
+  /** The addresses of the endpoints that get new flows, by the id of the port. */
   #offered: ReadonlyMap<string, ReadonlySet<string>> = new Map()
   #probes: Timer | undefined
   #hasOldRoutes = true
@@ -65,8 +65,8 @@ export class BalancerAddresses {
   }
 
   /**
-   * Keeps the nodes of the endpoints probed. `SilentNodes` probes only when it is asked, and the kernel
-   * forwards a load balancer's traffic without asking.
+   * Makes `SilentNodes` keep probing the endpoints' nodes. It probes only when it is asked about a node, and
+   * nothing else asks, because the kernel forwards a load balancer's traffic by itself.
    */
   #probe(): void {
     this.#probes?.cancel()

@@ -48,7 +48,10 @@ interface BalancerPlatform
 /** By the state that ps(1) prints. A wait for the disk is `D` on Linux and `U` on macOS. */
 const activityByState: Readonly<Record<string, Activity>> = { R: 'busy', D: 'blocked', U: 'blocked' }
 
-/** The service keeps one warning for `await-warning`. Further ones are lost until it is collected. */
+/**
+ * The service keeps one warning for `await-warning`. Further warnings are dropped until that one has been
+ * collected.
+ */
 export function createBalancerService(host: BalancerPlatform): BalancerService {
   let warned = deferred<BalancerReply>()
   const log: Log = {

@@ -17,7 +17,10 @@ export class EndpointChooser {
   readonly #turns = new WeakMap<PublishedPort, number>()
   /** The clients that have session affinity, with the least recently seen one first. */
   readonly #clients = new Map<string, { readonly endpoint: PublishedEndpoint; readonly usedMs: number }>()
-  /** Staggers the first turns, so that a port whose definition was replaced does not always start at 0. */
+  /**
+   * Staggers the initial round-robin positions, so that a port whose definition was replaced does not always
+   * start with its first endpoint.
+   */
   #choices = 0
 
   /** `onChange` is called when a client gets another endpoint. */
@@ -57,8 +60,9 @@ export class EndpointChooser {
   }
 
   /**
-   * Fails a client over from an endpoint that did not accept it, and returns the next endpoint to try. If
-   * another connection of the same client has moved the client already, the result is that endpoint.
+   * Moves a client away from an endpoint that did not accept its connection, and returns the next endpoint to
+   * try. If another connection of the same client has already moved the client, returns the endpoint that it
+   * moved to.
    */
   leave(
     port: PublishedPort,

@@ -3,7 +3,7 @@
  * address of the host, and keeps the rules for the load balancers' own addresses. A port that cannot be
  * opened is reported as an event on its Service or pod, and retried.
  *
- * Until it has listed everything, a new process serves what its predecessor saved.
+ * Until its informers have synced, a new process serves the ports that its predecessor saved.
  */
 import { nodes } from '../../../lib/api/core/node.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
@@ -295,7 +295,8 @@ function reasonOf(error: unknown, { listen }: PublishedPort): string {
   const code = error instanceof NetworkError ? error.code : undefined
   if (code === 'EADDRINUSE') return 'another program uses the port. Stop it, or choose another port'
   if (code !== 'EACCES') return messageOf(error)
-  // The advice names at most port 80, so that following it for port 443 does not lock port 80 again.
+  // Never advise a threshold above 80. Otherwise following the advice for port 443 would make port 80
+  // privileged again.
   const command = `sudo sysctl net.ipv4.ip_unprivileged_port_start=${Math.min(listen.port, 80)}`
   return `the port is privileged. Choose one above 1023, or run "${command}"`
 }

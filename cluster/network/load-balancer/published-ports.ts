@@ -94,7 +94,10 @@ export function portClaims(
     .map(withReplicas)
 }
 
-/** The ports of the load balancers' addresses. An address outside `cidr` is not this cluster's to divert. */
+/**
+ * The ports on the load balancers' addresses. Addresses outside `cidr` do not belong to this cluster, and are
+ * ignored.
+ */
 export function balancersOf(view: PublishingInput, cidr: string): readonly Balancer[] {
   const destinationOf = destinationsIn(view, isBalancerNode)
   const all = view.services.filter(isBalanced).flatMap((service) => {
@@ -140,7 +143,7 @@ export function isReady({ status }: Node): boolean {
   return status.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') ?? false
 }
 
-/** Whether two ports are the same hostPort of one workload, so that either pod will do. */
+/** Whether two ports are the same hostPort of one workload, so that either pod can serve it. */
 export function areReplicas(one: PublishedPort, other: PublishedPort): boolean {
   return one.kind === 'HostPort' && one.id === other.id && publishedPortName(one) === publishedPortName(other)
 }
@@ -193,8 +196,8 @@ function destinationsIn(
     const direct = { ...common, targets, serving: located(found?.serving) }
     if (!nodePort) return direct
     const through = (ips: readonly string[]) => ips.map((ip) => ({ ip, port: nodePort, node: ip }))
-    // Enter through a node if only a node knows the way: to the endpoints of another proxy, or to an endpoint
-    // such as `host.skedia.internal`.
+    // Enter through a node if only the nodes can reach the endpoints: when another proxy implements the
+    // Service, or when an endpoint is on no node, as `host.skedia.internal` is.
     if (!found || targets.some(({ node }) => !node))
       return { ...common, targets: through(gateways), serving: through(gateways) }
     const chosen = canForward && chooseEntries ? chooseEntries({ protocol, targets, gateways }) : []

@@ -64,7 +64,8 @@ export class SilentNodes {
       const responds = await this.#responds(host, signal)
       if (!responds) state.recoveredMs = nowMs + recoveryMs
       state.health = responds ? (nowMs < state.recoveredMs ? 'recovering' : 'up') : 'silent'
-      // Half a period, so that a caller who asks once per period causes a probe each time.
+      // The next probe is due after half a period, so that a caller who asks once per period causes a probe
+      // each time.
       state.dueMs = nowMs + probePeriodMs / 2
       if (state.health !== before) this.#onChange()
     })

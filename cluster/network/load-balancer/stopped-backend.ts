@@ -26,7 +26,10 @@ export interface ObservedBackend {
 }
 
 const lookEveryMs = 50
-/** The process must be found idle this many times more often than it is found active. */
+/**
+ * A backend counts as stopped once its process has been found idle this many more times than it has been
+ * found active.
+ */
 const idleLooks = 5
 
 /**

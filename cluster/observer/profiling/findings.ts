@@ -54,7 +54,7 @@ function cpuLines(
 
 /**
  * Removes the samples in which the main thread waited for the disk. Their number is the busy time minus the
- * CPU time, because `fdatasync` is the only call that blocks that thread.
+ * CPU time. They are all taken from `fdatasync`, because it is the only call that blocks that thread.
  */
 function withoutDiskWaits(stacks: readonly Stack[], waitingSamples: number): readonly Stack[] {
   const isSync = ({ frames }: Stack): boolean => frames.at(-1)?.functionName === 'fdatasync'

@@ -1,4 +1,4 @@
-/** Says which part of Skedia, and which function, a call stack counts for. */
+/** Attributes a call stack to a part of Skedia, and to a function. */
 import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { sourceRoot } from '../../../lib/platform/node/profiling/source-names.ts'
 import type { Stack } from '../../../lib/platform/node/profiling/stacks.ts'
@@ -31,7 +31,9 @@ const parts = Object.entries({
   'proxy and DNS': /^addons\//,
 })
 
-/** The part of Skedia to which the innermost frame belongs, among the frames that belong to any. */
+/**
+ * Searches the stack from the innermost frame, and returns the first part of Skedia that a frame belongs to.
+ */
 export function partOf({ frames }: Stack): string {
   for (const frame of frames.toReversed()) {
     if (frame.functionName === '(garbage collector)') return 'garbage collection'
@@ -42,7 +44,10 @@ export function partOf({ frames }: Stack): string {
   return 'event loop and the rest'
 }
 
-/** `apply store/machine/apply.ts:7`. Native code has its caller: `fdatasync in #write raft/wal/wal.ts:9`. */
+/**
+ * The innermost function, as in `apply store/machine/apply.ts:7`. Native code is shown with its caller, as in
+ * `fdatasync in #write raft/wal/wal.ts:9`.
+ */
 export function functionOf({ frames }: Stack): string {
   const leaf = frames.at(-1)
   const caller = leaf?.url ? undefined : frames.findLast(isComponent)

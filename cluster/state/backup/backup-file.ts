@@ -30,7 +30,7 @@ export interface Backup {
   /** Keys and static pods, by path relative to the cluster's directory. */
   readonly files: ReadonlyMap<string, Uint8Array>
   readonly snapshot: RandomAccessFile
-  /** By node. */
+  /** The archive of each node's volumes, by node. */
   readonly volumes?: ReadonlyMap<string, RandomAccessFile> | undefined
 }
 

@@ -86,7 +86,8 @@ export async function takeBackup(
 }
 
 /**
- * If `file` shares the store's file system, its writes fail before they take the space that the store needs.
+ * Wraps `file` so that, if it is on the store's file system, its writes fail before they take the space that
+ * the store needs.
  */
 function withStoreReserve(platform: ClusterPlatform, data: string, file: DiskFile): DiskFile {
   if (platform.spaceAt(file.path)?.device !== platform.spaceAt(data)?.device) return file
@@ -96,7 +97,8 @@ function withStoreReserve(platform: ClusterPlatform, data: string, file: DiskFil
       if ((platform.spaceAt(data)?.freeBytes ?? Number.POSITIVE_INFINITY) - bytes.length < reserveBytes)
         throw new CliError({
           code: 'E_DISK_FULL',
-          // A supervisor of release 0.8.0 that runs this command looks for the system's code in the text.
+          // A supervisor of release 0.8.0 that runs this command looks for the system's error code in the
+          // message.
           message: `it would leave the store less than ${reserveBytes / 2 ** 20} MiB (ENOSPC)`,
         })
       file.write(bytes, position)

@@ -1,13 +1,13 @@
 /**
  * Plans the writes that return the objects of a running cluster to those of a backup. Clients see ordinary
- * changes at new revisions. What describes the running processes stays as it is. Pure.
+ * changes at new revisions. Objects that describe the running processes are not changed. Pure.
  */
 import { trusted } from '../../../lib/api/meta/json.ts'
 import type { Node, Pod } from '../../../lib/api/types.ts'
 import { Slice, type Sliced } from '../../../lib/platform/async/slices.ts'
 import type { KeyValues } from '../../../store/index.ts'
 
-/** Without a value, it deletes the key. */
+/** A write without a value deletes the key. */
 export interface RewindWrite {
   readonly key: string
   readonly value?: Uint8Array
@@ -26,7 +26,7 @@ const volatile = /^\/registry\/(events|leases)\//
  */
 const published =
   /^\/registry\/(configmaps\/([^/]+\/kube-root-ca\.crt|kube-system\/extension-apiserver-authentication)|(services\/endpoints|endpointslices)\/default\/kubernetes)$/
-/** Other objects need these to exist. */
+/** Objects that must exist before other objects can be created. */
 const foundation = /^\/registry\/(namespaces|apiextensions\.k8s\.io\/customresourcedefinitions)\//
 /** The Leases of the stopped leaders. Their successors should not have to wait for these to expire. */
 const elections = /^\/registry\/leases\/kube-system\/(kube|cloud)-(controller-manager|scheduler)$/
@@ -48,7 +48,9 @@ export function* withoutClaimUsers(objects: KeyValues): Sliced<KeyValues> {
   return others
 }
 
-/** The supervisor is also the load balancer, so it must not parse a whole cluster in one turn. */
+/**
+ * Visits the objects in slices. The supervisor must not parse a whole cluster in one turn of its event loop.
+ */
 function* forEach(objects: KeyValues, visit: (key: string, value: Uint8Array) => unknown): Sliced {
   const slice = new Slice()
   for (const [key, value] of objects) {
@@ -62,7 +64,10 @@ function isIgnored(key: string, value: Uint8Array): boolean {
   return !key.startsWith('/registry/') || ignored.test(key) || isMirrorPod
 }
 
-/** Returns rounds of writes. Those of one round are independent, and one round follows the other. */
+/**
+ * Returns rounds of writes. The writes of one round are independent of each other, and the rounds must run in
+ * order.
+ */
 export function* planRewind(
   current: KeyValues,
   saved: KeyValues,
@@ -73,7 +78,8 @@ export function* planRewind(
     if (isIgnored(key, value)) return true
     if (volatile.test(key)) return saved.has(key) && !elections.test(key)
     const other = wanted.get(key)
-    // An object that was created again has another uid, and clients must see both changes.
+    // An object that was deleted and created again has another uid. Delete it first, so that clients see both
+    // changes.
     if (other === undefined) return false
     return published.test(key) || Buffer.compare(other, value) === 0 || uidOf(other) === uidOf(value)
   }
@@ -94,7 +100,7 @@ export function* planRewind(
   ].filter((round) => round.length > 0)
 }
 
-/** The saved objects, with what the kubelets know about their Nodes and pods. */
+/** The saved objects, combined with the current state that the kubelets report for their Nodes and pods. */
 function* withRunningParts(current: KeyValues, saved: KeyValues, newUid: () => string): Sliced<KeyValues> {
   const wanted = restoredOf(saved)
   for (const [key, value] of current) {

@@ -24,8 +24,9 @@ export async function readObjects(store: StoreClient): Promise<KeyValues> {
 }
 
 /**
- * The controllers and schedulers must be stopped, since they would act on a mixture of both states. The
- * second pass removes what their last requests have written meanwhile. Repeating it is safe.
+ * Returns the store's objects to those of a backup, and is safe to repeat. The controllers and schedulers
+ * must be stopped, because they would act on a mixture of both states. A second pass removes whatever their
+ * last requests wrote during the first.
  * @throws StoreError
  */
 export async function rewind(

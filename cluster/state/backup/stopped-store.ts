@@ -11,8 +11,8 @@ import { byNewestLog, memberAddressesOf } from '../store/store-members.ts'
 import { killOrphans } from '../../host/orphans.ts'
 
 /**
- * Passes a snapshot of the most recent log to `write`. Among a majority of members, that log has every
- * acknowledged write. Otherwise the result says what may be missing.
+ * Passes a snapshot of the member with the most recent log to `write`. If a majority of the members can be
+ * read, that log has every acknowledged write. Otherwise the result says what may be missing.
  */
 export async function snapshotStopped(
   platform: ClusterPlatform,

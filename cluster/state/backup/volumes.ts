@@ -25,7 +25,8 @@ export function volumeDirectories({ cluster, dir }: FoundCluster): ReadonlyMap<s
 
 /**
  * Writes `<prefix>.<node>.tar` for each node. Pods keep running, so the volumes are read until two copies in
- * a row are equal. Those show the state of one moment, as after a power cut. @throws Error
+ * a row are equal. Such a copy shows the state at one moment, like a disk after a power cut.
+ * @throws Error
  */
 export async function archiveVolumes(
   platform: ClusterPlatform,

@@ -27,7 +27,10 @@ export function writeControlFile(files: Files, path: string, control: ControlFil
   files.write(path, `${JSON.stringify(control)}\n`, { mode: 0o600 })
 }
 
-/** A read-only disk must not end a stop halfway. A file that stays is ignored once its process has exited. */
+/**
+ * Does not throw, because a read-only disk must not interrupt a stop. A file that cannot be removed is
+ * ignored once its process has exited.
+ */
 export function removeControlFile({ files, log }: Pick<Platform, 'files' | 'log'>, path: string): void {
   try {
     files.remove(path)

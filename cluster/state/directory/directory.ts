@@ -19,7 +19,8 @@ export function prepareDirectory(files: Files, dir: string): void {
   try {
     files.makeDirectory(dir, { mode: 0o700 })
     if (!files.exists(paths.marker)) {
-      // Releases up to 0.3.0 wrote no marker, and a damaged cluster.json does not show whose it is.
+      // Releases up to 0.3.0 wrote no marker, and a damaged cluster.json does not prove that the directory is
+      // Skedia's.
       if (!files.exists(`${paths.pki}/issued.json`) && readClusterFile(files, dir) === undefined)
         refuseForeign(files, dir)
       files.write(paths.marker, markerText, { isDurable: true })
@@ -35,7 +36,10 @@ export function prepareDirectory(files: Files, dir: string): void {
   }
 }
 
-/** Deletes the directory of an `up` that was refused before it defined a cluster. False for any other. */
+/**
+ * Deletes the directory if it was left by an `up` that was refused before it defined a cluster. Returns false
+ * for any other directory.
+ */
 export function removeUnusedDirectory(
   platform: Parameters<typeof lockClusterDirectory>[0],
   shell: Shell,
@@ -103,7 +107,10 @@ function alreadyRunning(name: string, found: string): CliError {
   })
 }
 
-/** `down --purge` deletes the whole directory, so a new cluster's may hold nothing but empty mount points. */
+/**
+ * `down --purge` deletes the whole directory, so the directory of a new cluster may contain nothing but empty
+ * mount points.
+ */
 function refuseForeign(files: Files, dir: string): void {
   const { marker, ...paths } = clusterPaths(dir)
   // A crash can leave the marker's temporary file.
@@ -127,7 +134,7 @@ function unwritable(dir: string, error: FilesError, isNew: boolean): CliError {
     message: `cannot write to the cluster's directory ${dir}`,
     found: error.message,
     fixes: [
-      // Another directory would not have the data of an existing cluster.
+      // Suggest another directory only for a new cluster. It would not have the data of an existing one.
       ...(isNew ? [{ command: 'skedia up --dir /path/with/space', why: 'use another directory' }] : []),
       ...(isFull ? fullDiskFixes(dir) : [error.code === 'EROFS' ? readOnlyDiskFix : checkOwner]),
     ],

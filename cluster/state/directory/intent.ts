@@ -1,4 +1,7 @@
-/** What an operation is to achieve. Intents are stored in the journal, so their fields are a format. */
+/**
+ * What an operation is to achieve. Intents are stored in the journal, so their fields are part of a stored
+ * format.
+ */
 import type { ClusterSettings, MachineRecord } from '../../definition/cluster-file.ts'
 import type { RotationGoal } from '../../definition/rotation-goal.ts'
 
@@ -12,7 +15,10 @@ export interface Reset {
   readonly origin?: string | undefined
 }
 
-/** Replaces keys. If another machine has begun a rotation, this one takes part in that instead. */
+/**
+ * Replaces keys. If another machine has already begun a rotation, this machine takes part in that rotation
+ * instead.
+ */
 export interface KeyRotation extends Omit<RotationGoal, 'stage'> {
   readonly kind: 'rotation'
 }
@@ -26,7 +32,7 @@ export type ChangeIntent =
   | { readonly kind: 'member replace'; readonly name: string; readonly aside: string }
   | { readonly kind: 'node add'; readonly name: string }
   | { readonly kind: 'node remove'; readonly name: string; readonly isForced: boolean }
-  /** The node of a local control-plane machine, whose member goes with it. */
+  /** Removes the node of a local control-plane machine, and the machine's store member with it. */
   | {
       readonly kind: 'node remove'
       readonly name: string

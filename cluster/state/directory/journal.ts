@@ -91,7 +91,10 @@ export function newEntry<I extends Intent>(intent: I): JournalEntry<I> {
   return { intent, isCommitted: false, completed: [] }
 }
 
-/** Excludes the operations of another supervisor on this machine. Undefined if that one has the lock. */
+/**
+ * Takes the lock that keeps two supervisors on this machine from running operations at once. Undefined if the
+ * other supervisor holds it.
+ */
 export function lockOperations(
   { disk }: Pick<Platform, 'disk'>,
   dir: string,
@@ -109,7 +112,7 @@ export function lockOperations(
 /** The name under which the journal records that a rebuild has put its new store in place. */
 export const installMembersName = 'install the new data'
 
-/** While this is true of a rebuild, no member may start on this machine. */
+/** Whether a rebuild has yet to install its new data. Until it has, no member may start on this machine. */
 export function holdsMembers({ completed }: JournalProgress): boolean {
   return !completed.includes(installMembersName)
 }

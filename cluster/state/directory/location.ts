@@ -115,7 +115,10 @@ export function rememberCluster(shell: Shell, files: Files, found: FoundCluster)
   else files.write(`${record}.mount`, mount)
 }
 
-/** The records with the cluster's id that name its directory, or one from which it has been moved. */
+/**
+ * The index files with the cluster's id that name its directory, or a directory from which the cluster has
+ * been moved.
+ */
 function indexRecordsOf(shell: Shell, files: Files, found: FoundCluster): readonly string[] {
   const { id } = found.cluster
   const entries = readIndex(shell, files).filter(({ record }) =>
@@ -135,7 +138,11 @@ function missingMountOf(files: Files, record: string): string | undefined {
   return mount === '' || mountPointsUnder(files, '/').includes(mount) ? undefined : mount
 }
 
-/** A new cluster would be created in the mount point, and hidden when the disk returns. @throws CliError */
+/**
+ * Checks that the cluster's disk is mounted. Otherwise a new cluster would be created in the mount point, and
+ * be hidden when the disk returns.
+ * @throws CliError
+ */
 export function requireMountedDisk(shell: Shell, files: Files, dir: string): void {
   if (files.exists(clusterPaths(dir).clusterFile)) return
   for (const { record } of readIndex(shell, files).filter((entry) => entry.dir === dir)) {

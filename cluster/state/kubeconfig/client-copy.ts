@@ -1,7 +1,7 @@
 /**
- * Gives the user who ran `sudo skedia up` access to the cluster. Its directory stays root's. The files that a
- * client needs are copied, with the user's permissions, to where that user's own cluster would be. The user
- * can edit the copy, so root never acts on its contents.
+ * Gives the user who ran `sudo skedia up` access to the cluster. The cluster's directory still belongs to
+ * root. The files that a client needs are copied, with the user's permissions, to where that user's own
+ * cluster would be. The user can edit the copy, so root never acts on its contents.
  */
 import { canonicalPath } from '../../../lib/platform/host/canonical-path.ts'
 import type { Files } from '../../../lib/platform/files.ts'

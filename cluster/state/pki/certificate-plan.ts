@@ -107,7 +107,8 @@ function controlPlaneCertificates(cluster: ClusterFile): readonly CertificateSpe
       ],
       ipAddresses: ['127.0.0.1', '::1', serviceAddress, ...endpointAddresses(cluster), ...extra.ipAddresses],
     }),
-    // This identity is in no group, because an apiserver presents it to whatever a Node's address points at.
+    // This identity is in no group, because an apiserver presents it to whichever server is at a Node's
+    // address.
     client('apiserver-kubelet', 'kube-apiserver-kubelet-client'),
     leaf({
       name: 'front-proxy-client',
@@ -184,7 +185,8 @@ function kubeletCertificates(node: string, host: string, nodeName = node): reado
       commonName: `system:node:${nodeName}`,
       organizations: ['system:nodes'],
       usages: ['server'],
-      // No other names, or a node could pose as an apiserver behind the load balancer on loopback.
+      // The certificate has no other names. With them, a node could pose as an apiserver behind the load
+      // balancer on loopback.
       dnsNames: [node],
       ipAddresses: [host],
     }),

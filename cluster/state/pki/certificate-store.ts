@@ -27,7 +27,10 @@ type Download = (cluster: ClusterFile) => Promise<PkiFiles>
 
 const dayMs = 86_400_000
 const renewBeforeMs = 90 * dayMs
-/** Longer than a leaf's life, because a worker receives CA certificates only when it renews its leaves. */
+/**
+ * A CA is renewed this long before it expires. That is longer than a leaf's lifetime, because a worker
+ * receives CA certificates only when it renews its leaves.
+ */
 const renewCaBeforeMs = 400 * dayMs
 
 export class CertificateStore {
@@ -36,7 +39,10 @@ export class CertificateStore {
   readonly #dir: string
   readonly #pki: string
   readonly #download: Download | undefined
-  /** By name. Verifying a signature costs much more than reading its file. */
+  /**
+   * The results of inspecting each certificate, by name. They are cached because verifying a signature costs
+   * much more than reading a file.
+   */
   readonly #inspected = new Map<
     string,
     { readonly text: string; readonly facts: CertificateFacts | undefined }
@@ -150,7 +156,10 @@ export class CertificateStore {
       this.#files.write(`${this.#pki}/sa.pub`, publicKey)
   }
 
-  /** A root key is created only if nothing of it exists, never because it is unreadable. @throws CliError */
+  /**
+   * Checks that neither file of a root key exists. A key is never replaced merely because it is unreadable.
+   * @throws CliError
+   */
   #requireAbsent(name: string, publicFile: string, consequence: string): void {
     const paths = [`${name}.key`, publicFile].map((file) => `${this.#pki}/${file}`)
     const moves = paths
@@ -198,7 +207,7 @@ export class CertificateStore {
   }
 }
 
-/** For a name that another machine has sent. @throws Error if it could leave `pki/` */
+/** Validates a file name that another machine has sent. @throws Error if the name could lead out of `pki/` */
 export function pkiFileName(name: string): string {
   if (!/^[\w-]+\.\w+$/.test(name)) throw new Error(`unexpected file name ${name}`)
   return name

@@ -30,7 +30,7 @@ export function identityFilesOf(
   return { ca: `${pki}/${ca}.crt`, certificate: `${pki}/${name}.crt`, key: `${pki}/${name}.key` }
 }
 
-/** The identity with which the supervisor reads the API. A worker has only those of its node. */
+/** The identity with which the supervisor reads the API. A worker has only the identities of its node. */
 export function supervisorIdentityName(cluster: ClusterFile): string {
   return isWorker(cluster) ? `p${cluster.machine?.number}` : 'admin'
 }

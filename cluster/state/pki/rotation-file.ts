@@ -11,7 +11,7 @@ import { isBefore, type RotationGoal, type RotationProgress } from '../../defini
 import type { X509 } from '../../host/cluster-platform.ts'
 import { caNames } from './certificate-plan.ts'
 
-/** The files `<name>.key` and `publicFile` get these contents. */
+/** A new root key: the contents of the files `<name>.key` and `publicFile`. */
 export interface NewRoot {
   readonly name: string
   readonly publicFile: string
@@ -20,7 +20,7 @@ export interface NewRoot {
 }
 
 export interface LocalRotation extends RotationGoal, RotationProgress {
-  /** Empty on a worker, and after the end. */
+  /** Empty on a worker, and after the rotation has ended. */
   readonly roots: readonly NewRoot[]
   readonly secret?: string | undefined
 }

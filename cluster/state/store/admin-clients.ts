@@ -43,7 +43,8 @@ export async function withStoreMember<T>(
   const connect = async (channel: GrpcChannel): Promise<StoreConnection> => {
     const calls = clusterCalls(channel, timeoutMs)
     const { clusterId, members } = await calls.list()
-    // After a recovery or restore, the two stores share their CA and some of their addresses.
+    // Check the cluster id. After a recovery or restore, the old and the new store share their CA and some of
+    // their addresses.
     if (cluster.etcd === undefined && clusterId !== clusterIdOf(platform.crypto, storeTokenOf(cluster)))
       throw new Error('it belongs to another store')
     return { channel, calls, members }

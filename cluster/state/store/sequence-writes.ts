@@ -1,4 +1,7 @@
-/** The store writes of a `WriteProbe`. Each has its own key, whose version shows how often it applied. */
+/**
+ * The store writes of a `WriteProbe`. Each write has its own key, whose version shows how many times the
+ * write was applied.
+ */
 import type { StoredWrite } from '../../../lib/faults/progress/write-record.ts'
 import type { StoreCallOptions, RangeResponse, StoreClient } from '../../../store/client/index.ts'
 

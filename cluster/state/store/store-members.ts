@@ -46,7 +46,7 @@ export function foundedMembership(cluster: ClusterFile): Membership {
   return { founders: processesOfKind(cluster, 'store').map(({ name }) => name), joined: [] }
 }
 
-/** The members in the `--initial-cluster` of this one. */
+/** The members that the `--initial-cluster` flag of the member `name` lists. */
 export function initialMembersOf(cluster: ClusterFile, name: string): readonly MemberAddress[] {
   const { membership } = cluster
   return membership && !membership.joined.includes(name)

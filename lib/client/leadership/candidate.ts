@@ -21,7 +21,10 @@ import { durationMsOf, type LeaderElectionTimings, retryPeriodMsOf } from './lea
 export interface CandidateConfig extends LeaderElectionTimings {
   /** The Lease's holderIdentity. */
   readonly identity: string
-  /** Differs after a restart. The id of each of the process's terms starts with it. */
+  /**
+   * Identifies this run of the process, and so differs after a restart. It is the prefix of the id of each
+   * term.
+   */
   readonly processId: string
 }
 
@@ -44,7 +47,10 @@ export interface OwnTerm {
   readonly mode: FencingMode
   /** `waits`: when the terms that this one replaced before their expiry will have expired. */
   readonly waitsUntilMs: number
-  /** These identify the last stored write and those sent since, in case admission removes the record. */
+  /**
+   * Identify the term's last stored write of the Lease and the writes sent since. The candidate recognizes
+   * its own Lease by them if admission removes the term record.
+   */
   readonly stamps: readonly string[]
 }
 
@@ -71,7 +77,7 @@ export interface Holder {
   readonly periodMs: number
   /** Whether the holder's caches are filled. */
   readonly hasStarted: boolean
-  /** The number of renewals in a row at which the holder could not do its work. */
+  /** The number of consecutive renewals at which the holder could not do its work. */
   readonly blockedRenewals: number
 }
 
@@ -79,7 +85,7 @@ export interface Holder {
 export interface Resting {
   readonly kind: 'resting'
   readonly untilMs: number
-  /** Why it gave up the Lease. Undefined if it lost the Lease. */
+  /** Why the candidate gave up the Lease. Undefined if it lost the Lease instead. */
   readonly resignation: string | undefined
 }
 
@@ -87,7 +93,7 @@ export type CandidacyRole = Standby | Claimant | Holder | Resting
 
 export interface LeaseCandidate {
   readonly role: CandidacyRole
-  /** The latest term that is over, to which the Lease may still belong. */
+  /** The candidate's most recent term that has ended. The Lease may still belong to that term. */
   readonly previous: OwnTerm | undefined
   /** The number of terms that the candidate has claimed. */
   readonly claims: number
@@ -131,7 +137,10 @@ export type CandidateEvent =
 
 /** A holder resigns after this many renewals in a row at which it could not do its work. */
 const blockedRenewalsMax = 2
-/** A holder that resigns rests for this many retry periods, in which a candidate that polls takes over. */
+/**
+ * A holder that resigns does not campaign for this many retry periods, so that another candidate has time to
+ * poll the Lease and take it.
+ */
 const resignationPeriods = 3
 const standby: Standby = { kind: 'standby' }
 
@@ -193,7 +202,10 @@ export function stepCandidacy(
   }
 }
 
-/** Whether the Lease belongs to `term`. A Lease without a record must be one of its latest writes. */
+/**
+ * Whether the Lease belongs to `term`. A Lease without a term record belongs to it only if the Lease matches
+ * one of the term's `stamps`.
+ */
 export function isLeaseOfTerm(term: OwnTerm | undefined, { lease, record }: SeenLease): boolean {
   if (term === undefined || lease === undefined) return false
   return record ? record.id === term.id : term.stamps.includes(stampOf(lease))
@@ -206,8 +218,11 @@ export function showsLatestWrite(term: OwnTerm, seen: SeenLease): boolean {
 }
 
 /**
- * Whether the candidate need not wait for the Lease, because it wrote it. A restarted process takes its Lease
- * back too. It does so only until it has led, so that two processes with one identity do not take turns.
+ * Whether this candidate wrote the Lease, and so may take it without waiting for it to expire.
+ *
+ * A Lease with the same identity from another process also counts, so that a restarted process takes its
+ * Lease back. That applies only until this process has led once. Otherwise two live processes with one
+ * identity would keep taking the Lease from each other.
  */
 export function isOwnLease(
   config: CandidateConfig,
@@ -220,7 +235,8 @@ export function isOwnLease(
 }
 
 /**
- * A term that still waits for a predecessor keeps the Lease, because a successor would not know of that wait.
+ * Whether the candidate may release the Lease. It may not while its term still waits for a predecessor's term
+ * to expire, because a successor would not know that it has to wait too.
  */
 export function canRelease({ previous }: LeaseCandidate, seen: SeenLease, nowMs: number): boolean {
   return (
@@ -268,7 +284,8 @@ function afterSending(
   assert(!isPromised || role.term.mode.kind === 'fenced', `term ${role.term.id} promises, but does not fence`)
   const term = { ...role.term, stamps: [...role.term.stamps, stampOf(write.lease)] }
   if (role.kind === 'claimant') return { ...role, term }
-  // Expire earlier now if the write shortens the Lease. It may be applied even if its response is lost.
+  // If the write shortens the Lease, make the expiry earlier now. The write may be applied even if its
+  // response is lost.
   const expiresMs = Math.min(role.expiresMs, write.sentMs + stretchMs(config.renewDeadlineMs, write.slowdown))
   return { ...role, term, expiresMs }
 }
@@ -288,7 +305,8 @@ function afterStoring(
     periodMs < heldMs && heldMs < storedMs,
     () => `a Lease of ${storedMs} ms is held for ${heldMs} ms and renewed every ${periodMs} ms`,
   )
-  // The rule "withdraw-first": a term stops fencing only here, once the stored Lease no longer promises it.
+  // The rule "withdraw-first": a term stops fencing its writes only here, after the stored Lease has stopped
+  // promising that they are fenced.
   const canFence = write.canFence && termRecordOf(stored)?.id === role.term.id
   const fenced: FencingMode =
     role.term.mode.kind === 'fenced' ? role.term.mode : { kind: 'fenced', sinceMs: nowMs }
@@ -311,7 +329,8 @@ function end(
   nowMs: number,
 ): LeaseCandidate {
   const { term, sinceMs } = candidate.role
-  // Back off after short terms. Each term fills its caches, so many would overload the apiservers.
+  // Back off after short terms. Each term fills its caches anew, so a quick series of terms would overload
+  // the apiservers.
   const shortTerms = nowMs - sinceMs < config.leaseDurationMs ? candidate.shortTerms + 1 : 0
   const pauseMs = shortTerms === 0 ? 0 : backoffMs(backoffs.costly, shortTerms - 1)
   const restMs = Math.max(pauseMs, resignation === undefined ? 0 : resignationPeriods * config.retryPeriodMs)

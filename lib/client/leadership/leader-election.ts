@@ -56,7 +56,10 @@ import { TermDeadline } from './term-deadline.ts'
 import { type LeaderTerm, TermFence } from './term.ts'
 
 export interface LeaderElectionSettings extends Partial<LeaderElectionTimings> {
-  /** Whether to replace a fenced holder early, and to allow the same. Default: unless a timing is given. */
+  /**
+   * Whether this candidate may replace a fenced holder before its Lease expires, and may be replaced in the
+   * same way. Default: true, unless the caller sets one of the timings.
+   */
   readonly takesOverEarly?: boolean | undefined
 }
 
@@ -70,7 +73,10 @@ export interface LeaderElectionOptions {
   readonly settings?: LeaderElectionSettings | undefined
   /** Called and awaited on each acquisition. `replica.ts` has the rules for its work. */
   readonly onStartedLeading: (term: LeaderTerm) => void | Promise<void>
-  /** Why the leader cannot do its work, if it cannot. It then releases the Lease to another candidate. */
+  /**
+   * Returns why the leader cannot do its work, or undefined if it can. A leader that cannot work releases the
+   * Lease to another candidate.
+   */
   readonly obstacle?: () => string | undefined
 }
 
@@ -78,7 +84,7 @@ export interface LeaderElection extends Component {
   isLeading(): boolean
   /** The holder last seen; undefined while unknown or free. */
   holder(): string | undefined
-  /** Why this candidate could not lead, if it could not. */
+  /** Why this candidate would be unable to lead, or undefined if nothing prevents it. */
   stall(): string | undefined
 }
 
@@ -131,8 +137,8 @@ class Elector {
   /** Set when the standbys should learn of a change before the next regular renewal. */
   #isRenewalDue = false
   /**
-   * An apiserver has refused a fenced request. Until this time, the others may still report that all can
-   * fence.
+   * Set when an apiserver refuses a fenced request. Until this time, the other apiservers may still wrongly
+   * report that all apiservers can fence.
    */
   #unsupportedUntilMs = 0
   readonly #level: () => 'info' | 'warn'
@@ -214,14 +220,17 @@ class Elector {
     })
   }
 
-  /** Traces a doubt only once it is confirmed, because many renewals on a busy machine are a little late. */
+  /**
+   * Waits until the holder is suspected. The suspicion is recorded in the trace only after the reads have
+   * confirmed it, because many renewals on a busy machine are a little late.
+   */
   async #awaitSuspicion(signal: AbortSignal): Promise<Lease | undefined> {
     const { clock, recorder } = this.#platform
-    let doubtMs: number | undefined
-    const suspected = await awaitSuspicion(clock, this.view, signal, () => (doubtMs = recorder?.nowMs()))
+    let noticedMs: number | undefined
+    const suspected = await awaitSuspicion(clock, this.view, signal, () => (noticedMs = recorder?.nowMs()))
     const { holder = '', record } = this.view
     if (suspected)
-      this.#record({ step: 'suspected', holder, isDisconnected: record?.isDisconnected === true }, doubtMs)
+      this.#record({ step: 'suspected', holder, isDisconnected: record?.isDisconnected === true }, noticedMs)
     return suspected
   }
 
@@ -254,7 +263,8 @@ class Elector {
     while (!signal.aborted) {
       await this.#attempt(signal, async (options) => {
         await view.read(options)
-        // No `await` may separate this decision from the version of the Lease that is written.
+        // Do not `await` between this decision and the write. The write must be conditional on the version of
+        // the Lease on which the decision was based.
         const slowdown = this.#timing.slowdown()
         const canFence = this.#canFence()
         this.#step({ kind: 'acquire', seen: view, suspected, slowdown, canFence })
@@ -264,7 +274,7 @@ class Elector {
       })
       if (this.candidate.role.kind === 'holder') return
       const { lease, record } = view
-      // Retry soon if there is no holder to wait for, or if it is not known whether there is one.
+      // Retry soon if there is no other holder to wait for, or if the Lease could not be read.
       const isUrgent = !lease || this.attempts.isFailing || isOwnLease(this.#config, this.candidate, view)
       const isOutage = this.attempts.reason !== undefined
       if (!isUrgent || isOutage) suspected = undefined
@@ -365,8 +375,8 @@ class Elector {
     const { clock } = this.#platform
     const { view } = this
     const isOver = (): boolean => signal.aborted || !isLeaseOfTerm(this.#holder.term, view)
-    const isDoubted = (): boolean => Boolean(view.record?.isDisconnected || view.record?.isAsked)
-    const isDue = (): boolean => isOver() || this.#isRenewalDue || isDoubted()
+    const isSuspected = (): boolean => Boolean(view.record?.isDisconnected || view.record?.isAsked)
+    const isDue = (): boolean => isOver() || this.#isRenewalDue || isSuspected()
     // Hedge the renewal, because a standby takes over before the client gives up on a silent apiserver.
     const isHedged = this.#config.takesOverEarly
     const renew = (): Promise<boolean> =>
@@ -381,7 +391,8 @@ class Elector {
         const isUrgent = this.#config.takesOverEarly || retries < failoverRetries
         const delayMs = isUrgent ? backoffMs({ ...backoffs.urgent, maxMs: periodMs }, retries) : periodMs
         await view.wait(delayMs, signal, isOver)
-        // Time lost to failed attempts is not lateness, because it does not predict the next renewal.
+        // The time spent on failed attempts does not count as lateness, because it says nothing about the
+        // next renewal.
         dueMs = clock.monotonicMs()
       }
       if (isOver()) return this.#step({ kind: 'end' })
@@ -419,7 +430,10 @@ class Elector {
     }
   }
 
-  /** A renewal can conflict with its own hedge, or with a copy that was sent again. It has then succeeded. */
+  /**
+   * Counts a renewal as successful if the Lease shows it, although the request got a conflict. That happens
+   * when the renewal conflicts with its own hedged or resent copy.
+   */
   #countAppliedRenewal(): void {
     const { role } = this.candidate
     const write = this.#latestWrite
@@ -445,7 +459,7 @@ class Elector {
     this.#latestWrite = write
     this.#step({ kind: 'sent', write })
     const stored = await this.view.write(lease, options, fallbacks)
-    // The standbys have seen no change, so this is no renewal.
+    // The Lease has not changed, so the standbys have seen no renewal.
     if (stored.metadata.resourceVersion === current.metadata.resourceVersion)
       throw new Error('admission has undone the whole renewal')
     this.#timing.recordWrite(clock.monotonicMs() - write.sentMs)

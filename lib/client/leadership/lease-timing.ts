@@ -1,7 +1,7 @@
 /**
- * The times of one candidate. A leader whose machine or apiserver is slow writes a longer
- * `leaseDurationSeconds`, which candidates honour as client-go's do, and stretches its own times to match. A
- * candidate on a slow machine waits longer too.
+ * The timings of one candidate, adapted to the speed of its machine. A leader whose machine or apiserver is
+ * slow writes a longer `leaseDurationSeconds`, and stretches its own timings to match. Other candidates
+ * honour the longer duration, as client-go's do. A candidate on a slow machine waits longer too.
  */
 import type { Lease } from '../../api/types.ts'
 import type { Clock } from '../../platform/clock.ts'
@@ -13,7 +13,7 @@ export interface LeaderElectionTimings {
   readonly leaseDurationMs: number
   /** A leader that could not renew for this long stops. Below `leaseDurationMs`. */
   readonly renewDeadlineMs: number
-  /** Between attempts. */
+  /** The time between attempts to acquire or renew the Lease. */
   readonly retryPeriodMs: number
 }
 
@@ -24,16 +24,19 @@ export const leaderElectionTimings: LeaderElectionTimings = {
 }
 
 export const acquireJitterFactor = 1.2
-/** The share of its recent lateness that a leader still expects after each renewal. */
+/** The estimate of a leader's lateness is multiplied by this factor at each renewal. */
 const latenessDecay = 0.7
 /** The renewal period of a leader that has work. It is short, because a failure would delay that work. */
 const hurriedPeriodMs = 1000
 /**
- * The margin of a renewal grows with the square of the slowdown. It is below a second on a machine that is
- * merely busy, and reaches the Lease's duration on a starved one, where a needless takeover costs the most.
+ * Scales the margin that a leader adds to the time by which it promises its next renewal. The margin grows
+ * with the square of the slowdown. It is below a second on a machine that is merely busy. It reaches the
+ * Lease's duration on a starved machine, where a needless takeover costs the most.
  */
 const marginStepMs = 150
-/** A leader whose renewals are later than this might not answer a request for one in time. */
+/**
+ * A leader whose renewals are later than this does not promise to renew at once when an apiserver asks it to.
+ */
 const promptLatenessMs = 100
 
 export class LeaseTiming {
@@ -62,10 +65,12 @@ export class LeaseTiming {
   }
 
   /**
-   * The larger of this process's slowdown and the one that the latency of its renewals implies. A candidate
-   * is mostly idle, so it waits less for a CPU than the apiserver does. On a healthy machine, the fastest
-   * recent renewal counts, because a slow one was probably caused by a fault. On a slow machine, the slowest
-   * counts.
+   * The factor by which to stretch the timings: the larger of this process's own slowdown and the slowdown
+   * that the latency of its renewals implies. The latency matters because a candidate is mostly idle, and so
+   * waits less for a CPU than the apiserver does.
+   *
+   * On a healthy machine the fastest recent renewal counts, because a slow renewal was probably caused by a
+   * fault. On a slow machine the slowest one counts.
    */
   slowdown(): number {
     const local = this.#clock.slowdown()
@@ -77,7 +82,7 @@ export class LeaseTiming {
     this.#roundTrip.record(durationMs)
   }
 
-  /** Records how long after it was due a renewal has succeeded. */
+  /** Records the time from when a renewal was due until it succeeded. */
   recordLateness(lateMs: number): void {
     this.#latenessMs = Math.max(lateMs, this.#latenessMs * latenessDecay)
   }
@@ -89,7 +94,7 @@ export class LeaseTiming {
     return isFirst && !this.#isHurried && this.#canHurry()
   }
 
-  /** Call this before each renewal. It chooses the period that follows it. */
+  /** Call this before each renewal. It chooses how long to wait between that renewal and the next. */
   choosePeriod(): void {
     this.#isHurried = this.#hasWorked && this.#canHurry()
     this.#hasWorked = false
@@ -100,7 +105,10 @@ export class LeaseTiming {
     return this.#isHurried ? hurriedPeriodMs : usualMs
   }
 
-  /** Each renewal is a chance to be late, so a leader that struggles keeps the usual period. */
+  /**
+   * Whether the leader may use `hurriedPeriodMs`. Each renewal is a chance to be late and so be replaced, so
+   * a slow leader keeps the usual period.
+   */
   #canHurry(): boolean {
     const isPunctual = this.#latenessMs < silencesMs.requests && this.slowdown() === 1
     return isPunctual && hurriedPeriodMs < this.configured.retryPeriodMs
@@ -111,7 +119,10 @@ export class LeaseTiming {
     return this.#latenessMs < promptLatenessMs && this.slowdown() === 1
   }
 
-  /** How long the renewal after `lease` can take to appear, judging by the recent ones. */
+  /**
+   * The time within which the leader promises the renewal that follows `lease`, estimated from its recent
+   * renewals.
+   */
   renewsWithinMs(lease: Lease): number {
     const slowdown = this.slowdown()
     const marginMs = 2 * this.#latenessMs + slowdown * (slowdown - 1) * marginStepMs

@@ -63,7 +63,10 @@ export class LeaseView {
     }
   }
 
-  /** Resolves once `isDone`, after `delayMs`, or when `signal` aborts. `wake` and each change check again. */
+  /**
+   * Resolves when `isDone` returns true, after `delayMs`, or when `signal` aborts. `isDone` is called again
+   * after each `wake` and each change of the Lease.
+   */
   wait(delayMs: number, signal: AbortSignal, isDone: () => boolean): Promise<void> {
     return new Promise((resolve) => {
       const finish = (): void => {

@@ -28,7 +28,8 @@ export function leasesFor(
   const now = formatMicroTime(wallMs)
   const isSameHolder = current.spec?.holderIdentity === identity
   const isTransition = !isSameHolder && current.metadata.resourceVersion !== undefined
-  // The rule "inherit-overlap": the duration also covers the wait for a predecessor.
+  // The rule "inherit-overlap": the Lease's duration also covers the time that this term must wait for its
+  // predecessor.
   const lasting = (durationMs: number): Lease => ({
     apiVersion: 'coordination.k8s.io/v1',
     kind: 'Lease',
@@ -45,7 +46,8 @@ export function leasesFor(
   const durationMs = stretchMs(timing.configured.leaseDurationMs, slowdown)
   const next = lasting(durationMs)
   const plain = lasting(timing.configured.leaseDurationMs)
-  // The rule "drain-first": unfenced writes get a full duration to end, as they do under any other holder.
+  // The rule "drain-first": allow an early takeover only after the term has been fenced for a whole lease
+  // duration. Its earlier, unfenced writes then have as long to finish as those of any other holder.
   const isDrained = mode.kind === 'fenced' && sentMs - mode.sinceMs >= durationMs
   const hasStarted = role.kind === 'holder' && role.hasStarted
   const withinMs = hasStarted ? timing.renewsWithinMs(next) : durationMsOf(timing.configured, next)

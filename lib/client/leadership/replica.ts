@@ -24,7 +24,10 @@ import {
 import { leaderElectionTimings } from './lease-timing.ts'
 import { fencedClient, type LeaderTerm, soleTerm } from './term.ts'
 
-/** A standby starts afresh after this long, or the keys of deleted objects would pile up in its queues. */
+/**
+ * A standby discards its prepared term and prepares a new one after this long. Otherwise the keys of deleted
+ * objects would pile up in its work queues.
+ */
 const preparationMsMax = 3_600_000
 
 export interface ReplicaOptions extends Omit<LeaderElectionOptions, 'onStartedLeading'> {
@@ -32,7 +35,10 @@ export interface ReplicaOptions extends Omit<LeaderElectionOptions, 'onStartedLe
   readonly isAlone?: boolean | undefined
   /** The source of its `LeaderElection` Events. Default: the name of the Lease. */
   readonly component?: string
-  /** Prepares a term, and works once that has begun. It asks for its informers before its first `await`. */
+  /**
+   * Prepares a term, and does the leader's work once the term has begun. The function must request its
+   * informers before its first `await`.
+   */
   readonly serve: (term: NextTerm) => Promise<void>
 }
 
@@ -143,7 +149,7 @@ export class NextTerm {
     }
   }
 
-  /** Begins the term. Resolves when it has ended, and its tasks too. */
+  /** Begins the term. Resolves when the term and all its tasks have ended. */
   async lead(term: LeaderTerm): Promise<void> {
     this.informers.catchUp()
     this.#term = term

@@ -1,8 +1,9 @@
 /**
- * Decides when a standby takes a fenced holder for failed: its connection has closed, or a renewal is
- * overdue. A slow apiserver or store has the same symptoms, so the standby first reads the Lease several
- * times. It suspects the holder only if the API serves all of these reads, which shows that the holder could
- * have renewed. A renewal for which an apiserver has asked is overdue at once.
+ * Decides when a standby considers a fenced holder to have failed. The symptoms are that the holder's
+ * connection has closed, or that a renewal is overdue. A slow apiserver or store causes the same symptoms, so
+ * the standby first reads the Lease several times. It suspects the holder only if all of these reads succeed,
+ * which shows that the holder could have renewed. A renewal that an apiserver has requested is overdue at
+ * once.
  */
 import type { Lease } from '../../api/types.ts'
 import type { Clock } from '../../platform/clock.ts'
@@ -13,7 +14,8 @@ import type { LeaseView } from './lease-view.ts'
 /** The pause before each confirming read. */
 const roundMs = 100
 /**
- * The limit of that pause on a slow machine. One long wait for the CPU raises the slowdown for many seconds.
+ * The longest pause before a confirming read on a slow machine. A limit is needed because one long wait for
+ * the CPU raises the measured slowdown for many seconds.
  */
 const roundMsMax = 500
 /**
@@ -21,19 +23,22 @@ const roundMsMax = 500
  * closed, so few are needed. An overdue renewal needs more, because the holder may merely be busy.
  */
 const rounds = { disconnected: 2, asked: 3, overdue: 7 }
-/** The shorter count of `asked` needs reads as fast as this. Slower reads show that the machine is loaded. */
+/**
+ * Only reads that are faster than this count towards `rounds.asked`. Slower reads show that the machine is
+ * loaded.
+ */
 const fastReadMs = 50
 
 /**
  * Returns the version of the Lease whose holder seems to have failed. Returns undefined if the holder does
- * not promise to fence its writes, or if a read has failed or has stalled.
- * Calls `onDoubt` before the first read.
+ * not promise to fence its writes, or if a read has failed or has stalled. Calls `onFirstRead` before the
+ * first read.
  */
 export async function awaitSuspicion(
   clock: Clock,
   view: LeaseView,
   signal: AbortSignal,
-  onDoubt: () => void,
+  onFirstRead: () => void,
 ): Promise<Lease | undefined> {
   while (!signal.aborted) {
     const { lease, record, changedMs } = view
@@ -48,7 +53,7 @@ export async function awaitSuspicion(
     for (let round = 0; round < needed && !(record.isAsked && fastReads === rounds.asked); ) {
       await view.wait(Math.min(stretchMs(roundMs, clock.slowdown()), roundMsMax), signal, hasChanged)
       if (hasChanged()) break
-      if (round === 0 && !signal.aborted) onDoubt()
+      if (round === 0 && !signal.aborted) onFirstRead()
       const startMs = clock.monotonicMs()
       const isRead = await view.read({ signal }).then(
         () => true,
@@ -56,7 +61,8 @@ export async function awaitSuspicion(
       )
       const readMs = clock.monotonicMs() - startMs
       if (!isRead || readMs > deadlinesMs.ping) return undefined
-      // On a loaded machine some reads are always slow. Starting over after each would prevent any takeover.
+      // A slow read counts as half a round. On a loaded machine some reads are always slow, so starting over
+      // after each of them would prevent any takeover.
       round += readMs > silencesMs.requests ? 0.5 : 1
       if (readMs < fastReadMs) fastReads += 1
     }

@@ -3,8 +3,9 @@
  *
  * A machine that is suddenly starved can need longer for one renewal than the renew deadline allows, because
  * the Lease was written before the starvation. Ending the term would then discard its caches at the worst
- * moment. A fenced term therefore gets a grace period on such a machine. That is safe for its writes, but not
- * for work that cannot be fenced, so there is no grace period while such work runs, and none starts in it.
+ * moment. A fenced term therefore gets a grace period on such a machine. The grace period is safe for fenced
+ * writes, but not for work that cannot be fenced. So there is no grace period while such work runs, and no
+ * such work starts during a grace period.
  *
  *     last renewal ─────────► renew deadline ─── grace period ───► the term ends
  *     ◄──────── exclusive ───►
@@ -39,7 +40,8 @@ export class TermDeadline {
   follow(role: CandidacyRole): void {
     if (role.kind !== 'holder') return this.#timer?.cancel()
     this.#isFenced = role.term.mode.kind === 'fenced'
-    // Keep the timer. After a pause, a new one would fire only after the expired term's overdue work.
+    // Keep the existing timer. If the process was paused beyond the deadline, a new timer would fire only
+    // after the overdue work of the expired term had run.
     if (role.expiresMs === this.#expiresMs) return
     this.#expiresMs = role.expiresMs
     this.#check()

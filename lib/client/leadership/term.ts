@@ -9,7 +9,9 @@ import type { ComponentClient, ApiObject, Fence, ResourceClient } from '../api-c
 export interface LeaderTerm {
   /** Aborts when leadership is lost or released. */
   readonly signal: AbortSignal
-  /** With it, a write is refused once another term has begun. Undefined if there is no Lease. */
+  /**
+   * A write that carries this fence is refused once another term has begun. Undefined if there is no Lease.
+   */
   readonly fence: Fence | undefined
   /** The Lease as it was acquired. */
   readonly lease?: Lease | undefined
@@ -19,8 +21,9 @@ export interface LeaderTerm {
    */
   readonly exclusiveFromMs: number
   /**
-   * Runs `work` that cannot be fenced. It waits while the renew deadline has passed, and `signal` aborts if
-   * that deadline passes during `work`. @throws the error of `work`; the signal's reason
+   * Runs `work` that cannot be fenced. If the renew deadline has passed, the call first waits for a
+   * successful renewal. The term's `signal` aborts if the deadline passes during `work`.
+   * @throws the error of `work`; the signal's reason
    */
   exclusively<T>(work: () => Promise<T>): Promise<T>
   /** Call this once the caches are filled. Until then a late renewal is expected, and raises no suspicion. */
@@ -35,7 +38,7 @@ export function soleTerm(signal: AbortSignal): LeaderTerm {
 /** Gives the API client the term for each request, and records whether the term's writes could be sent. */
 export class TermFence implements Fence {
   readonly #id: TermId
-  /** Follows the term's mode. After the term has ended, it keeps its last value. */
+  /** Whether the term is in the fenced mode. The value no longer changes after the term has ended. */
   isFenced: boolean
   readonly #onUnsupported: () => void
   readonly #onApplied: () => void
@@ -70,7 +73,7 @@ export class TermFence implements Fence {
     else this.#hasFailed = true
   }
 
-  /** Records the first write with each outcome. */
+  /** Records the term's first applied write and its first refused write in the trace. */
   settled(
     step: 'applied' | 'refused',
     { method, path }: { readonly method: string; readonly path: string },

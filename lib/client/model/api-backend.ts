@@ -70,7 +70,7 @@ export function describeWrite({ verb, kind, namespace, name, subresource }: ApiW
   return `${verb} ${[kind.resource, namespace, name, subresource].filter(Boolean).join('/')}`
 }
 
-/** `other` serves the requests for anything but a built-in kind or a widget. */
+/** Presents `backend` as a client. Requests for anything but a built-in kind or a widget go to `other`. */
 export function clientOfBackend(
   backend: ApiBackend,
   originOf: () => RequestOrigin,

@@ -1,7 +1,8 @@
 /**
  * A model of the Kubernetes API whose state is the log of objects. It applies `write-model.ts`, and the
  * admission that controllers and the scheduler depend on. It has no authorization or managed fields.
- * `model-api.test.ts` holds its results to the real apiserver's, and `model-faults.test.ts` its failures.
+ * `model-api.test.ts` compares its results with the real apiserver's, and `model-faults.test.ts` compares its
+ * failures.
  */
 import { namespaces } from '../../api/core/namespace.ts'
 import { isPodReady } from '../../api/core/pod-conditions.ts'
@@ -125,7 +126,7 @@ export class ModelApi {
     const before = this.objects.get(kind, objectKey(namespace, name))
     const admit = (object: KubeObject): KubeObject => {
       const admitted = this.#admit(step, object)
-      // A quota can refuse a duplicate, but is not charged for it.
+      // A quota can refuse the creation of an object that already exists, but must not be charged for it.
       this.#chargeQuotas(before ? { ...step, options: { dryRun: true } } : step, admitted)
       return admitted
     }

@@ -43,7 +43,10 @@ export interface WriteEffect {
   /** The new state, or the last one of an object that is removed. */
   readonly object: KubeObject
   readonly isRemoved: boolean
-  /** Whether `object` is stored before its removal, as a pod is whose grace period was not yet 0. */
+  /**
+   * Whether `object` is stored once more before it is removed. That happens to a pod whose grace period was
+   * not yet 0.
+   */
   readonly isMarkedFirst?: boolean
 }
 
@@ -87,7 +90,10 @@ export function effectOf(
   return { object, isRemoved, isMarkedFirst: isRemoved && verb === 'delete' && hadGrace }
 }
 
-/** The single-object writes that a write consists of, for the object `name`. */
+/**
+ * Splits a collection's deletion or an eviction into the single-object writes that it makes to the object
+ * `name`.
+ */
 export function singleWritesOf(write: ApiWrite, name: string): readonly ApiWrite[] {
   if (write.verb === 'deletecollection') return [{ ...write, verb: 'delete', name }]
   if (write.subresource !== 'eviction') return [write]
@@ -131,7 +137,7 @@ function refuseInvalid(
     throw invalid({ group: kind.group, resource: kind.kind }, name, problems)
 }
 
-/** What an update or patch of a missing object creates. */
+/** The object that an update or patch creates if its target does not exist. */
 function implicitlyCreated(write: ApiWrite, context: WriteContext): KubeObject {
   const { kind, verb, name, subresource, options } = write
   const isReplacement = verb === 'update' && subresource === ''
@@ -177,7 +183,7 @@ function withInitialFields(kind: Kind, object: KubeObject, name: string): KubeOb
   return withValueAt(object, ['spec', 'taints'], [...(asKind('Node', object).spec?.taints ?? []), notReady])
 }
 
-/** The whole object as the request wants it. */
+/** The whole object as it would be after the request. */
 function requested(write: ApiWrite, before: KubeObject, context: WriteContext): KubeObject {
   const { kind, subresource, body } = write
   const version = trusted<string | undefined>(valueAt(body, ['metadata', 'resourceVersion']))

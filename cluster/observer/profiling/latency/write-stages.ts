@@ -9,7 +9,10 @@
 import type { Mark, RequestStage, TimelineEvents } from '../../../../lib/platform/instrumentation/timeline.ts'
 import { isDefined } from '../../../../lib/platform/narrowing.ts'
 
-/** The stages of a write, in order. If the store was not recorded, `store` replaces the four after it. */
+/**
+ * The stages of a write, in order. If the store was not recorded, the stage `store` replaces the four stages
+ * that follow it.
+ */
 export const writeStages = [
   'request',
   'authentication',
@@ -95,7 +98,8 @@ function traceWrite(
     { stage: 'response', process, endMs },
   ]
   let atMs = startMs
-  // Times must not go back. A write that was sent again may have been applied before its last attempt began.
+  // A stage must not end before it begins. A write that was resent may have been applied before its last
+  // attempt began.
   const segments = boundaries.map((end) => ({
     ...end,
     startMs: atMs,
