@@ -3,9 +3,9 @@ import type { FaultKind, Injection } from '../../lib/faults/fault.ts'
 import { type Verdict, verdictOf } from './verdict.ts'
 
 /** `unknown` unless each of `kinds` was seen to take effect at least once. */
-export function checkFaultEffects(kinds: readonly FaultKind[], strikes: readonly Injection[]): Verdict {
+export function checkFaultEffects(kinds: readonly FaultKind[], injections: readonly Injection[]): Verdict {
   const missed = [...new Set(kinds)].filter(
-    (kind) => !strikes.some(({ fault, evidence }) => fault.kind === kind && evidence !== undefined),
+    (kind) => !injections.some(({ fault, evidence }) => fault.kind === kind && evidence !== undefined),
   )
   return verdictOf(
     [],

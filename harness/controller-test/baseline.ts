@@ -197,7 +197,7 @@ export class Baseline {
       waitMs: (step) => (step === lastStep ? waitMs : undefined),
       oracle: (step) => (step < lastStep && !isUnhurried ? this.oracle(step) : undefined),
     })
-    if (control.problems.length > 0 || control.doubt) return false
+    if (control.problems.length > 0 || control.inconclusiveReason) return false
     this.#controls.set(lastStep, [...earlier, control])
     return true
   }
@@ -265,9 +265,11 @@ export function snapshotsOf(runs: readonly TrialResult[], step: number): readonl
 /** A reference must have finished every step. */
 export function throwIfUnfinished(result: TrialResult): void {
   throwIfStepFailed(result)
-  if (result.doubt === undefined) return
+  if (result.inconclusiveReason === undefined) return
   const output = outputOf(result.trace)
-  const lines = [`without faults, ${result.doubt}`, ...output.slice(-outputLinesMax)].join('\n    | ')
+  const lines = [`without faults, ${result.inconclusiveReason}`, ...output.slice(-outputLinesMax)].join(
+    '\n    | ',
+  )
   throw new Error([lines, ...missingThings(output)].join('\n    '))
 }
 

@@ -122,7 +122,7 @@ export class Convergence {
           )
     for (const run of runs) throwIfStepFailed(run)
     const snapshots = snapshotsOf(
-      runs.filter(({ doubt }) => !doubt),
+      runs.filter(({ inconclusiveReason }) => !inconclusiveReason),
       1,
     )
     if (snapshots.length < runs.length) throw new Error(`${step?.name} does not settle as the only step`)

@@ -44,7 +44,7 @@ export async function prepareControllerTest(
     check: async (ids, seed) => {
       const chosen = ids.map((id) => parsePerturbation(id, config.steps.length))
       const result = await baseline.perturb(ids.join(), chosen, { seed }).finally(() => runner.release())
-      if (result.doubt) throw new Error(`inconclusive: ${result.doubt}`)
+      if (result.inconclusiveReason) throw new Error(`inconclusive: ${result.inconclusiveReason}`)
       if (result.problems.length === 0) return
       const finding = baseline.findingOf(result)
       throw Object.defineProperty(new Error(findingText(finding)), 'finding', { value: finding })

@@ -21,7 +21,7 @@ export function junitReport(
       const text = `${findingText(finding)}   replay  ${replayCommand(finding)}`
       return { name, body: xml`<failure message="${finding.causes.join('; ') || name}">${text}</failure>` }
     }),
-    ...doubts.map((doubt) => ({ name: 'inconclusive', body: xml`<error message="${doubt}"/>` })),
+    ...doubts.map((reason) => ({ name: 'inconclusive', body: xml`<error message="${reason}"/>` })),
     ...faults.map(({ kind, reason }) => ({
       name: `${kind} faults`,
       body: reason && xml`<skipped message="${reason}"/>`,

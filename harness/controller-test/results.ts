@@ -23,7 +23,7 @@ export class Results {
   readonly unconfirmed = new Set<string>()
   readonly confirmed: Confirmed[] = []
   readonly findings: Finding[] = []
-  readonly doubts = new Set<string>()
+  readonly inconclusiveReasons = new Set<string>()
   readonly notes = new Set<string>()
   /** The problems that were already found. Later runs go on past them where they can. */
   readonly known = new KnownProblems()
@@ -55,7 +55,7 @@ export class Results {
       this.unconfirmed,
       (title) => `seen but not yet confirmed: ${title}; that needs more time`,
     )
-    const doubts = [...this.doubts, ...open]
+    const doubts = [...this.inconclusiveReasons, ...open]
     const result = this.findings.length > 0 ? 'violated' : doubts.length > 0 ? 'unknown' : 'held'
     return { result, findings: [...this.findings], doubts, notes: [...this.notes] }
   }

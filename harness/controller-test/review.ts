@@ -11,7 +11,7 @@ import { referenceVariationsOf } from './verdict.ts'
 export interface Review {
   /** The writes of each step. */
   readonly lines: readonly string[]
-  readonly doubts: readonly string[]
+  readonly inconclusiveReasons: readonly string[]
   readonly notes: readonly string[]
   /** False if faults could show nothing, because the controller does no work or is blocked. */
   readonly isTestable: boolean
@@ -27,7 +27,7 @@ export function baselineReviewOf(baseline: Baseline): Review {
   const { steps = [], trace = [] } = baseline.references[0] ?? {}
   const width = Math.max(...baseline.config.steps.map(({ name }) => name.length))
   const lines: string[] = []
-  const doubts: string[] = []
+  const inconclusiveReasons: string[] = []
   const notes: string[] = []
   const requests = trace.filter((entry) => entry.type === 'request').map((entry) => entry.request)
   const forbidden = requests.filter(({ status }) => status === 403)
@@ -42,14 +42,16 @@ export function baselineReviewOf(baseline: Baseline): Review {
     const { name = '', objects } = baseline.config.steps[index] ?? {}
     const refused = refusals.map((byStep) => byStep.get(name) ?? []).find(({ length }) => length > 0) ?? []
     isBroken ||= refused.length > 0
-    doubts.push(...refused.slice(0, refusalsShownMax).map((request) => refusalText(name, request)))
+    inconclusiveReasons.push(
+      ...refused.slice(0, refusalsShownMax).map((request) => refusalText(name, request)),
+    )
     const summary = describeCounts([
       ...writes.map(({ verb, resource }) => `${verb} ${resource}`),
       ...refused.map(({ verb, resource, status }) => `${verb} ${resource} (refused with ${status})`),
     ])
     if (index > 0 || summary !== '') lines.push(`${name.padEnd(width)}  ${summary || 'no writes'}`)
     for (const id of referenceVariationsOf(baseline.evidence(index).references).counts)
-      (isRevision(id) ? notes : doubts).push(
+      (isRevision(id) ? notes : inconclusiveReasons).push(
         `after ${name}, the number of ${id} differs between fault-free runs`,
       )
     for (const reason of exits) notes.push(`in ${name}, the controller ${reason} without faults`)
@@ -62,7 +64,7 @@ export function baselineReviewOf(baseline: Baseline): Review {
     lacksStub &&
     steps.some(({ writes }, index) => baseline.config.steps[index]?.objects && writes.length === 0)
   if (isBlocked)
-    doubts.push(
+    inconclusiveReasons.push(
       'the controller waits for its pods instead of reacting, so no fault was injected; pass --stub',
     )
   else if (lacksStub)
@@ -71,13 +73,15 @@ export function baselineReviewOf(baseline: Baseline): Review {
   if (unplaced.length > 0) notes.push(`no node has room for ${unplaced.join(', ')}; raise --nodes`)
   const hasWrites = steps.some(({ writes }) => writes.length > 0)
   const ignoresSamples = baseline.config.samples && steps.slice(1).every(({ writes }) => writes.length === 0)
-  if (!hasWrites) doubts.push('the controller wrote nothing during the scenario, so nothing was tested')
-  else if (ignoresSamples) doubts.push('the controller did not react to the samples, so nothing was tested')
+  if (!hasWrites)
+    inconclusiveReasons.push('the controller wrote nothing during the scenario, so nothing was tested')
+  else if (ignoresSamples)
+    inconclusiveReasons.push('the controller did not react to the samples, so nothing was tested')
   if (!hasWrites && requests.some(({ resource }) => resource === 'leases'))
     notes.push('the controller uses leader election; check that no other process holds its Lease')
   return {
     lines,
-    doubts,
+    inconclusiveReasons,
     notes,
     isBroken,
     isTestable: hasWrites && !isBlocked && !ignoresSamples,

@@ -159,7 +159,7 @@ export class Runner {
       })
       return result
     } finally {
-      if (!result || result.doubt || result.problems[0]?.type === 'step failed')
+      if (!result || result.inconclusiveReason || result.problems[0]?.type === 'step failed')
         this.inconclusiveTrace ??= trial?.trace
       for (const cleanup of cleanups.reverse()) await cleanup()
     }

@@ -113,8 +113,8 @@ class Search {
     } catch (error) {
       const isCutShort = ended.aborted || error instanceof TimeShortage
       this.#noteUnfinishedRuns()
-      if (!isCutShort) this.#results.doubts.add(messageOf(error))
-      else if (this.#config.signal?.aborted) this.#results.doubts.add('the test was interrupted')
+      if (!isCutShort) this.#results.inconclusiveReasons.add(messageOf(error))
+      else if (this.#config.signal?.aborted) this.#results.inconclusiveReasons.add('the test was interrupted')
       else this.#noteTimeLimit()
       for (const { finding, outline } of this.#results.confirmed) this.#results.add(finding, outline)
       if (!isCutShort && this.#results.findings.length === 0) throw new UntestableError(error, this.#result())
@@ -170,7 +170,9 @@ class Search {
     else {
       const faults = this.#progress.injected.size > 0 ? 'the recovery from any fault' : 'any fault'
       const extent = tested ? `the steps after ${tested.name}` : faults
-      this.#results.doubts.add(`the time limit is too short to test ${extent}; ${this.#progress.advice}`)
+      this.#results.inconclusiveReasons.add(
+        `the time limit is too short to test ${extent}; ${this.#progress.advice}`,
+      )
     }
   }
 
@@ -253,7 +255,7 @@ class Search {
     const review = baselineReviewOf(this.#baseline)
     for (const text of review.lines.slice(this.#reportedLines)) this.#results.tell({ text })
     this.#reportedLines = review.lines.length
-    for (const doubt of review.doubts) this.#results.doubts.add(doubt)
+    for (const reason of review.inconclusiveReasons) this.#results.inconclusiveReasons.add(reason)
     for (const note of review.notes) this.#results.advise(note)
     return review
   }
@@ -289,7 +291,10 @@ class Search {
     const race = baseline.race(step, patienceMs)
     const causes = ['none: two identical runs settled differently']
     if (race) this.#results.add({ ...baseline.findingOf(race), causes }, this.#outline)
-    else this.#results.doubts.add(`fault-free runs disagree: ${title}; ${baseline.settleAdvice(step)}`)
+    else
+      this.#results.inconclusiveReasons.add(
+        `fault-free runs disagree: ${title}; ${baseline.settleAdvice(step)}`,
+      )
     // Every further run would be judged by a state that was not final.
     if (!race && isLate()) this.#isStopped = !this.#config.keepGoing
     // Later runs must not report this race again.
@@ -314,7 +319,8 @@ class Search {
   async #checkConvergence(convergence: Convergence, outline: Outline | undefined): Promise<void> {
     while (convergence.isWanted && !this.#mustShrink) {
       const failed = await convergence.check('checking that states do not depend on their history')
-      if (failed.doubt) this.#results.doubts.add(`without faults, ${failed.doubt}`)
+      if (failed.inconclusiveReason)
+        this.#results.inconclusiveReasons.add(`without faults, ${failed.inconclusiveReason}`)
       for (const note of convergence.notesOf(failed)) this.#results.notes.add(note)
       if (this.#baseline.known.hasAll(failed.problems)) return
       const title = findingTitleOf(convergence.findingOf(failed))
@@ -362,7 +368,7 @@ class Search {
       this.#results.notes.add(`the test stopped early, with ${plural(left, 'run')} left for --keep-going`)
     else if (left > 0) this.#noteTimeLimit()
     if (this.#progress.injected.size === 0 && (planned.length > 0 || all.length === 0))
-      this.#results.doubts.add('no perturbation took effect, so nothing was tested')
+      this.#results.inconclusiveReasons.add('no perturbation took effect, so nothing was tested')
   }
 
   async #drain(queue: Run[], batches: readonly Run[]): Promise<void> {
@@ -392,7 +398,8 @@ class Search {
       for (const one of run) if (!unreached.includes(one)) this.#progress.attempted.add(one.id)
       for (const { id } of result.injected) this.#progress.injected.add(id)
       this.#testedStep = this.#baseline.lastRecordedStep
-      if (result.doubt) this.#results.doubts.add(`with ${labelOf(run)}, ${result.doubt}`)
+      if (result.inconclusiveReason)
+        this.#results.inconclusiveReasons.add(`with ${labelOf(run)}, ${result.inconclusiveReason}`)
       if (this.#baseline.known.hasAll(result.problems)) return outcome
       const title = `${findingTitleOf(this.#baseline.findingOf(result))}, with ${labelOf(result.injected)}`
       this.#results.unconfirmed.add(title)
@@ -434,7 +441,7 @@ class Search {
   }
 
   #addInconclusiveReason(text: string, { trace }: Pick<TrialResult, 'trace'>): void {
-    this.#results.doubts.add(text)
+    this.#results.inconclusiveReasons.add(text)
     this.#baseline.runner.inconclusiveTrace ??= trace
   }
 }

@@ -63,7 +63,7 @@ export interface TrialResult {
   /** Found in the last of `steps`. */
   readonly problems: readonly Problem[]
   /** Why the run ended without a verdict. */
-  readonly doubt: string | undefined
+  readonly inconclusiveReason: string | undefined
   readonly trace: readonly TraceEntry[]
 }
 
@@ -161,7 +161,7 @@ export class ControllerTrial {
       steps: this.#steps,
       injected: this.#injected,
       problems: this.#problems,
-      doubt: this.#inconclusiveReason,
+      inconclusiveReason: this.#inconclusiveReason,
       trace: this.trace,
     }
   }

@@ -174,7 +174,7 @@ class ApiCheck {
     const families = apiFamilies.filter((family) => this.#plan.families.includes(family))
     const { control } = this.#subject
     const faults = { clock, signal, families, onInjection, control, endMs: startMs + timeMs }
-    const striking = injectApiFaults({
+    const injecting = injectApiFaults({
       ...faults,
       leaseMs,
       isViolated: () => this.#violations.length > 0,
@@ -186,7 +186,7 @@ class ApiCheck {
       isInjecting = false
     })
     const acting = await this.#startActions(startMs, () => isInjecting)
-    this.#inconclusiveReasons.push(...(await striking))
+    this.#inconclusiveReasons.push(...(await injecting))
     await this.#probe.stop()
     if (this.#probe.lostWrites > 0) this.#violate('API writes', 'a write of the progress probe was lost')
     waitingFor = 'the last requests'

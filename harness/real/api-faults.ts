@@ -53,7 +53,7 @@ export async function injectApiFaults(options: ApiFaultOptions): Promise<readonl
     (apiEffects[family].kind === 'hung-disk' ? ['store'] : kinds).map((kind) => ({ family, kind })),
   )
   const briefMs = Math.min(durationMsMax, Math.round((endMs - clock.monotonicMs()) / (2 * round.length)))
-  const doubts: string[] = []
+  const inconclusiveReasons: string[] = []
   for (let index = 0; round.length > 0 && (index < round.length || clock.monotonicMs() < endMs); index += 1) {
     if (options.isViolated()) break
     const { family, kind } = round[index] ?? pick(random, round)
@@ -61,15 +61,15 @@ export async function injectApiFaults(options: ApiFaultOptions): Promise<readonl
     try {
       const injection = await inject(options, { family, kind, briefMs, holdMs })
       if (index < round.length && injection.evidence === undefined)
-        doubts.push(`the ${family} of ${injection.targets} had no visible effect`)
+        inconclusiveReasons.push(`the ${family} of ${injection.targets} had no visible effect`)
       options.onInjection(injection)
     } catch (error) {
       return signal.aborted
-        ? doubts
-        : [...doubts, `could not inject ${family} into a ${kind}: ${messageOf(error)}`]
+        ? inconclusiveReasons
+        : [...inconclusiveReasons, `could not inject ${family} into a ${kind}: ${messageOf(error)}`]
     }
   }
-  return doubts
+  return inconclusiveReasons
 }
 
 /** The machine of the store's leader counts as the leading machine. */

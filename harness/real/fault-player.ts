@@ -22,7 +22,7 @@ const pollMs = 20
 
 export class FaultPlayer {
   /** The injected faults in the order in which they ended, including those that hit no member. */
-  readonly strikes: Injection[] = []
+  readonly injections: Injection[] = []
   readonly misses: Miss[] = []
   /** The faults that could not be injected. */
   readonly problems: string[] = []
@@ -105,7 +105,7 @@ export class FaultPlayer {
   }
 
   #record(injection: Injection): void {
-    this.strikes.push(injection)
+    this.injections.push(injection)
     this.#parts.onInjection(injection)
   }
 

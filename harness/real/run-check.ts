@@ -11,7 +11,7 @@ import { StoreError } from '../../store/client/index.ts'
 import { eventsSince, readRecords } from '../../lib/trace/records.ts'
 import { checkHistory, showsViolation } from '../checkers/check-history.ts'
 import { checkFaultEffects } from '../checkers/fault-effects.ts'
-import { mergeVerdicts, verdictOf } from '../checkers/verdict.ts'
+import { mergeVerdicts, verdictOf, type Violation } from '../checkers/verdict.ts'
 import { hasWritten, type History, isOk, type ReadMode, steps } from '../history/history.ts'
 import type { Run } from '../checkers/run.ts'
 import { StoreSession } from '../history/store-session.ts'
@@ -77,30 +77,26 @@ export async function runCheck(
     }
     return record({ ...platform, clock }, subject, sampler, plan)
   }
-  const { history, strikes, misses, untested, problems, isViolated } = await recordWhenReady().finally(() => {
+  const recorded = await recordWhenReady().finally(() => {
     done.abort()
     return sampling
   })
-  const rates = strikes.map(({ fault }) => (fault.kind === 'clock-drift' ? fault.ratePercent / 100 : 1))
+  const { history, injections, misses, untested, problems, isViolated } = recorded
+  const rates = injections.map(({ fault }) => (fault.kind === 'clock-drift' ? fault.ratePercent / 100 : 1))
   const checkOptions = { clockRateMax: Math.max(1, ...rates), reads: plan.reads }
   const atMs = clock.monotonicMs()
-  const crashes = (await subject.crashes()).map((message) => ({
-    checker: 'processes',
-    message,
-    atMs,
-    operations: [],
-  }))
+  const crashes = (await subject.crashes()).map((message) => crashViolationOf(message, atMs))
   const verdict = mergeVerdicts([
     checkHistory(history, checkOptions),
     checkFaultEffects(
       (isViolated ? [] : plan.families).map((family) => kindsOf[family][0]),
-      strikes,
+      injections,
     ),
     verdictOf(
       [...sampler.violations, ...crashes],
       [
         ...problems,
-        ...checkProgress(history, strikes),
+        ...checkProgress(history, injections),
         ...(plan.signal.aborted ? ['the run was interrupted'] : []),
         ...(isViolated ? ['the run ended early, at the first sign of a violation'] : []),
       ],
@@ -111,7 +107,7 @@ export async function runCheck(
     command: plan.command,
     history,
     checkOptions,
-    strikes,
+    strikes: injections,
     misses,
     untested,
     samples: sampler.samples,
@@ -121,6 +117,10 @@ export async function runCheck(
     verdict,
     log: logs(),
   }
+}
+
+function crashViolationOf(message: string, atMs: number): Violation {
+  return { checker: 'processes', message, atMs, operations: [] }
 }
 
 function lastLogLines({ files }: CheckPlatform, subject: CheckSubject): readonly string[] {
@@ -204,10 +204,10 @@ async function record(
   })
   const history = await ticking(clock, finishing, () => show('leases to expire and members to catch up'))
   if (isShared) await removeKeys(subject, prefix, plan.onWarning)
-  const { strikes, misses, untested, problems } = player
+  const { injections, misses, untested, problems } = player
   return {
     history,
-    strikes: strikes.sort((one, other) => one.startMs - other.startMs),
+    injections: injections.sort((one, other) => one.startMs - other.startMs),
     misses,
     untested,
     problems,
@@ -256,8 +256,8 @@ async function removeKeys(
 }
 
 /** A run without successful writes cannot detect lost ones. */
-function checkProgress({ operations }: History, strikes: readonly Injection[]): readonly string[] {
-  const last = strikes.at(-1)
+function checkProgress({ operations }: History, injections: readonly Injection[]): readonly string[] {
+  const last = injections.at(-1)
   const hasWork =
     !last || operations.some((each) => isOk(each) && hasWritten(each) && each.returnMs < last.endMs)
   return hasWork ? [] : ['no write succeeded before the last fault ended']

@@ -147,7 +147,7 @@ export function findingsText(
       (line) => `${indent}${line}\n`,
     ),
   ])
-  return [...found, ...doubts.map((doubt) => `   ? ${doubt}\n`)].join('')
+  return [...found, ...doubts.map((reason) => `   ? ${reason}\n`)].join('')
 }
 
 function operationLines(operations: readonly HistoryOperation[], ids: readonly number[]): readonly string[] {

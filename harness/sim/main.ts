@@ -31,7 +31,7 @@ const pathOf = (relative: string): string => decodeURIComponent(new URL(relative
 const print = (text: string): void => {
   process.stdout.write(text)
 }
-// A reader such as `head` may leave early. The verdict is then only in the exit code.
+// A reader such as `head` may close the pipe early. The verdict is then only in the exit code.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error
 })
@@ -159,8 +159,9 @@ function conclude(
   const repeats = second.size > 0 ? `; ${second.size} ran in a second process with ${traces}` : ''
   print(`${tally.summary(different.length)}${repeats}\n`)
   if (isViolated) return 1
-  // A search generates thousands of scenarios, and a few of them test too little. So one conclusive run
-  // suffices for a search, while given seeds and scenarios must all be conclusive.
+  // A search generates thousands of scenarios, and a few of them test too little to be conclusive. So one
+  // conclusive run suffices for a search, while seeds and scenarios that the user names must all be
+  // conclusive.
   const { held, unknown, cutShort } = tally.results
   const isConclusive = 'items' in options.work && !options.onlySums ? unknown === 0 : held + cutShort > 0
   return isConclusive && isCovered ? 0 : 2

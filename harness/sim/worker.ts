@@ -18,7 +18,9 @@ function cpuMs(): number {
   return (user + system) / 1000
 }
 
-/** The budget of shrinking, which delays the report. One attempt at a livelock can take a minute. */
+/**
+ * The CPU budget of shrinking, which delays the report. One attempt to shrink a livelock can take a minute.
+ */
 const shrinkCpuMsMax = 180_000
 
 const targetedScenarios = new TargetedScenarios()
@@ -73,7 +75,7 @@ async function runAll(batch: SearchBatch): Promise<void> {
       ? await layer.run(smallest.run.scenario, { untilMs, onStart, isRecorded: true })
       : undefined
     const record = recorded?.traceHash === smallest.traceHash ? recorded.run.record : undefined
-    // A seed alone does not give a scenario that was aimed, focused or edited.
+    // A seed alone does not reproduce a scenario that was targeted, focused or edited.
     const command = 'layer' in item ? smallest.run.command : 'npm run sim -- --scenario run.json'
     const isInconclusive = verdict.result === 'unknown' && !early.signal.aborted
     const run =

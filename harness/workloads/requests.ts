@@ -40,9 +40,9 @@ function preconditionOf(
 /** The verbs that work alike for every kind. */
 function metadataVerbs<T extends ApiObject>(typed: Kind<T>): Readonly<Record<string, WorkloadVerb>> {
   const kind = anyKind(typed)
-  const aim = { name: names, age: ages, precondition: preconditions, dryRun: rarely }
+  const common = { name: names, age: ages, precondition: preconditions, dryRun: rarely }
   return {
-    update: verb({ ...aim, tier: tiers }, async (user, { name, age, precondition, dryRun, tier }) => {
+    update: verb({ ...common, tier: tiers }, async (user, { name, age, precondition, dryRun, tier }) => {
       const known = user.recall(kind, name, age)
       if (!known) return
       const metadata = withFields<KubeObject['metadata']>(known.metadata, {
@@ -55,7 +55,7 @@ function metadataVerbs<T extends ApiObject>(typed: Kind<T>): Readonly<Record<str
     }),
     patch: verb(
       {
-        ...aim,
+        ...common,
         type: kind.schema ? (['merge'] as const) : (['merge', 'strategic'] as const),
         change: ['label', 'label', 'hold', 'release', 'nothing'],
         tier: tiers,
@@ -72,7 +72,7 @@ function metadataVerbs<T extends ApiObject>(typed: Kind<T>): Readonly<Record<str
       },
     ),
     delete: verb(
-      { ...aim, policy: ['', '', 'Background', 'Foreground', 'Orphan'], graceSeconds: [-1, 0, 5] },
+      { ...common, policy: ['', '', 'Background', 'Foreground', 'Orphan'], graceSeconds: [-1, 0, 5] },
       (user, { name, age, precondition, dryRun, policy, graceSeconds }) =>
         user.delete(kind, name, {
           preconditions: preconditionOf(user.recall(kind, name, age), precondition),

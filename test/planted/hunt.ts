@@ -49,7 +49,7 @@ export async function hunt(
 export function requireHeld({ result, layer, seed, run }: SeedResult): void {
   if (result !== 'violated') return
   const { files } = createNodePlatform({ component: 'planted', logLevel: 'error' })
-  // An aimed or shrunk scenario is not the one of its seed.
+  // A targeted or shrunk scenario is not the one of its seed.
   const command = run
     ? `npm run sim -- --scenario ${quoted(writeRun(files, resolve('runs'), `sim-${layer}-${seed}`, run))}/run.json`
     : `npm run sim -- --layer ${layer} --seeds 1 --base ${seed}`

@@ -53,12 +53,14 @@ import {
 export interface ApiAuditorOptions {
   readonly objects: ObjectLog
   readonly violate: (checker: string, message: string) => void
-  /** Whether only audited clients write the object, so that each of its changes needs a cause. */
+  /**
+   * Whether only audited clients write the object. If so, each of its changes must be explained by a request.
+   */
   readonly isClosed: (change: ObjectChange) => boolean
   /**
    * Set if a response can arrive before the log has its change, so that checks must wait for `stop`. Each
-   * call returns a function, which after `stop` gives a bound on the store's revision at the time of that
-   * call.
+   * call returns a function. After `stop`, that function gives an upper bound on the revision that the store
+   * had when `laterCeiling` was called.
    */
   readonly laterCeiling?: () => () => number
 }
@@ -67,7 +69,9 @@ export interface ApiAuditorOptions {
 interface OpenWrite {
   readonly write: ApiWrite
   window: Window
-  /** The write's change, once one is found that no other request can have made. */
+  /**
+   * The change that this write made. It is set once the log has a change that no other request can have made.
+   */
   effect: ObjectChange | undefined
 }
 
@@ -273,7 +277,8 @@ export class Audit {
       )
       return response
     } catch (error) {
-      // A write whose outcome is unknown fails with 504. As in Kubernetes, a full range fails with 500.
+      // Status 500 is a violation, because a write whose outcome is unknown must fail with 504. The exception
+      // is a full range of addresses or ports, as in Kubernetes.
       if (error instanceof ApiError && error.code === 500 && !error.message.includes('is full'))
         this.#options.violate('API writes', `${subject()} failed with 500: ${error.message}`)
       if (!isDefiniteFailure(error)) throw error

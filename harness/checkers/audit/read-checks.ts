@@ -17,7 +17,10 @@ import type { ModelSelection } from '../../../lib/client/model/read-model.ts'
 /** A description of what is wrong, or undefined. */
 export type ReadProblem = string | undefined
 
-/** `floor` is the store's revision when a request was sent. `ceiling` bounds it when the response arrived. */
+/**
+ * The store's revisions while a request was in flight. `floor` is the revision when the request was sent, and
+ * `ceiling` is an upper bound on the revision when the response arrived.
+ */
 export interface Window {
   readonly floor: number
   readonly ceiling: number
@@ -75,7 +78,10 @@ export class WatchCheck {
   /** The revision that the first bookmark must have reached, if the watch has asked to catch up. */
   #catchesUpTo: number | undefined
 
-  /** A watch without a resourceVersion does not say where it began, so every possible start is followed. */
+  /**
+   * A watch without a resourceVersion does not say at which revision it began, so the checker keeps a cursor
+   * for every possible start.
+   */
   constructor(selection: ModelSelection, options: WatchOptions, window: Window) {
     const { resourceVersion, sendInitialEvents, allowWatchBookmarks } = options
     const oldest = oldestAllowed(resourceVersion, window)
@@ -94,7 +100,7 @@ export class WatchCheck {
     }))
   }
 
-  /** `ceiling` bounds the store's revision. */
+  /** Checks the next event of the watch. `ceiling` is an upper bound on the store's revision. */
   check(event: WatchEvent<KubeObject>, ceiling: number): ReadProblem {
     if (event.type === 'BOOKMARK' && !this.#allowsBookmarks) return 'got a bookmark, which it does not allow'
     const last = this.#cursors.at(-1)

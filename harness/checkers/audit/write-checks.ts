@@ -51,7 +51,8 @@ export function explains(objects: ObjectLog, write: ApiWrite, { key, before, aft
   )
     return false
   return singleWritesOf(write, name).some((step) => {
-    // A precondition names the pod's resourceVersion from before the marking, so the removal ignores it.
+    // A pod is first marked as terminating, and then removed. A precondition names the resourceVersion from
+    // before the marking, so the removal ignores that precondition.
     const preconditions = { uid: step.options.preconditions?.uid }
     const rest = isAboutToBeRemoved(before) ? { ...step, options: { ...step.options, preconditions } } : step
     const effect = attempt(rest, before, after)
@@ -76,7 +77,8 @@ export function successProblem(
     const effect = attempt(step, state, returned)
     if (effect instanceof ApiError) return false
     if (write.options.dryRun) return !returned || leadsTo({ ...effect, isRemoved: false }, state, returned)
-    // After a lost response the apiserver cannot tell whether it or another request removed the object.
+    // After a lost response from the store, the apiserver cannot tell whether this request or another one
+    // removed the object.
     if (effect.isRemoved) return states.includes(undefined, index + 1)
     return [state, states[index + 1]].some(
       (result) => result && (!returned || deepEqual(returned, result)) && leadsTo(effect, state, result),
@@ -119,7 +121,7 @@ export function refusalProblem(
   const states = objects.states(kind, objectKey(namespace, name), floor, ceiling)
   if (!mayBeForbidden(objects, write, window, error) || !mayBeDisruptive(objects, write, window, error))
     return `was refused without a reason: ${error.message}`
-  // The other refusals depend on load or allocations.
+  // Check only the refusals that depend on the object. The others depend on load or allocations.
   const isAboutObject =
     [400, 404, 405, 409].includes(error.code) || (error.code === 422 && kind.kind !== 'Service')
   if (!isAboutObject || write.verb === 'deletecollection') return undefined
@@ -148,7 +150,10 @@ function mayBeForbidden(
   return objects.versions(resourceQuotas, namespace, 0).length > 0 && error.message.includes('quota')
 }
 
-/** A budget protects only a pod that runs, and only while it is out of date or allows no disruption. */
+/**
+ * Whether a disruption budget can justify the refusal. A budget protects only a running pod, and only while
+ * the budget's status is out of date or allows no disruption.
+ */
 function mayBeDisruptive(objects: ObjectLog, write: ApiWrite, window: Window, error: ApiError): boolean {
   if (error.code !== 429 || !error.message.includes('disruption budget')) return true
   const { namespace, name } = write
@@ -164,7 +169,10 @@ function mayBeDisruptive(objects: ObjectLog, write: ApiWrite, window: Window, er
   return isRunning && isExhausted
 }
 
-/** An object that matched during the whole request must be terminating afterwards. */
+/**
+ * Checks a `deletecollection`: an object that matched during the whole request must be terminating
+ * afterwards.
+ */
 function survivorProblem(objects: ObjectLog, write: ApiWrite, { floor, ceiling }: Window): ReadProblem {
   const selection = new ModelSelection(objects, write, write.options)
   const survivor = selection
@@ -177,7 +185,7 @@ function survivorProblem(objects: ObjectLog, write: ApiWrite, { floor, ceiling }
   return survivor && !write.options.dryRun ? `did not delete ${describeObject(survivor)}` : undefined
 }
 
-/** `result` supplies the name and uid that the server chose. */
+/** Applies the write to `before` in the model. `result` supplies the name and uid that the server chose. */
 function attempt(
   write: ApiWrite,
   before: KubeObject | undefined,
@@ -206,7 +214,7 @@ function leadsTo(
   return isAlike(comparable(effect.object), comparable(after))
 }
 
-/** Equality up to unpredictable fields, and up to zero values, which Go omits. */
+/** Whether two values are equal, ignoring unpredictable fields and zero values, which Go omits. */
 export function isAlike(a: unknown, b: unknown): boolean {
   if (a === b) return true
   if (isArray(a) || isArray(b)) {

@@ -60,8 +60,9 @@ export const apiRules: Readonly<Record<string, readonly SafetyRule[]>> = {
       const isCharged = view.objects.changesOf(podDisruptionBudgets).some((change) => {
         const chargedAt = change.after?.status.disruptedPods?.[pod.metadata.name]
         if (change.revision <= createdAt || !isDecrement(change) || chargedAt === undefined) return false
-        // The apiserver's own writes have no request of their kind as a cause. But a second charge for one
-        // name within a second changes only the count, so it can match an open request.
+        // The apiserver's own write of a budget has no client request for a budget as its cause. But a second
+        // charge for the same pod name within a second changes only the count, so the audit can attribute
+        // that charge to an open request.
         return change.causes.length === 0 || chargedAt >= pod.metadata.creationTimestamp
       })
       return unless(

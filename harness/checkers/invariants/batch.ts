@@ -43,7 +43,7 @@ const isSucceeded = ({ status }: Pod): boolean => status.phase === 'Succeeded'
 const isExternal = ({ spec }: Job): boolean => spec.managedBy !== undefined
 const isIndexed = ({ spec }: Job): boolean => spec.completionMode === 'Indexed'
 
-/** Each pod is counted at most once, and nothing that was counted is forgotten. */
+/** Checks that each pod is counted at most once, and that no counted pod is forgotten. */
 function countingProblem(before: Job, after: Job, view: ComponentView): ReadProblem {
   const { objects } = view
   const ever = ownedBy(objects.versions(pods, after.metadata.namespace, 0), after.metadata.uid)
@@ -143,7 +143,8 @@ export const jobInvariant: ControllerInvariant = {
       const isRecorded = history.some((each) =>
         each?.status.uncountedTerminatedPods?.[outcome]?.includes(pod.metadata.uid),
       )
-      // A pod that is being deleted is exempt, because it may have been counted as failed whatever its phase.
+      // A pod that is being deleted is exempt, because the controller may have counted it as failed whatever
+      // its phase.
       return unless(isRecorded || !isLive(pod), `lost its finalizer before it was recorded as ${outcome}`)
     }),
   ],
@@ -162,7 +163,10 @@ export const jobInvariant: ControllerInvariant = {
     ),
 }
 
-/** Whether a user created the pod when its Job had finished. See "a finished Job ignores a new pod". */
+/**
+ * Whether a user created the pod after the Job had finished. See "a finished Job ignores a new pod" in
+ * `transcripts/exemptions.txt`.
+ */
 function isLatecomer(objects: ObjectLog, job: Job, pod: Pod): boolean {
   const creation = objects.history(pods, keyOf(pod)).findLast(({ before }) => !before)
   if (!creation?.causes.every(({ origin }) => origin.author === 'user')) return false
@@ -210,7 +214,7 @@ export const cronJobInvariant: ControllerInvariant = {
   rule: 'A CronJob starts each due run once, within its deadline and concurrency policy, lists its running Jobs as active, and keeps its history.',
   safety: [
     // A leader must not repeat a run that it has recorded. The run's Job may be deleted already, so only a
-    // live read of the CronJob prevents that.
+    // live read of the CronJob prevents the repetition.
     onCreate(jobs, (job, view, change) => {
       const record = view.objects
         .changesOf(cronJobs)

@@ -148,7 +148,10 @@ function limitOf(
   return Math.max(1, ...values.map((value) => resolveIntOrPercent(value, nodeCount, true)))
 }
 
-/** A rollout gives up an available pod only within maxUnavailable, and with a surge only for another one. */
+/**
+ * Checks the deletion of an available pod. A rollout must stay within maxUnavailable, and with maxSurge it
+ * may delete an available pod only when another one replaces it.
+ */
 function availabilityProblem(pod: Pod, view: ComponentView, change: ObjectChange<Pod>): ReadProblem {
   const versions = view.owners(daemonSets, pod)
   const daemons = daemonsOf(view, versions)

@@ -88,7 +88,8 @@ function scalingProblem(view: ComponentView, set: ReplicaSet, previous: ReplicaS
   const { type, rollingUpdate } = deployment.spec.strategy
   const isGrowing = desiredReplicasOf(set) > before
   if (type === 'Recreate') {
-    // As upstream, a change of `replicas` first scales the active set, even an old one that was adopted.
+    // As in Kubernetes, a change of `replicas` first scales the active ReplicaSet, even an old one that was
+    // adopted.
     const rivals = before > 0 ? sets.filter((each) => wantedImage(each) !== wantedImage(set)) : old
     // A rollout also waits for terminating pods, whose containers still run.
     const running = view
@@ -106,7 +107,8 @@ function scalingProblem(view: ComponentView, set: ReplicaSet, previous: ReplicaS
   const updated = ownedBy(view.all(replicaSets, namespace), uid).filter(
     (each) => wantedImage(each) === wantedImage(deployment),
   )
-  // Only one set with the wanted template is current. An adopted twin counts as old (kubernetes#40415).
+  // Only one ReplicaSet with the wanted template is current. An adopted one with the same template counts as
+  // old (kubernetes#40415).
   const availableWith = ({ metadata, status }: ReplicaSet): number =>
     sum(sets.filter((each) => each.metadata.uid !== metadata.uid).map(desiredReplicasOf)) +
     (status.availableReplicas ?? 0)

@@ -177,8 +177,8 @@ export class ComponentView {
   }
 
   /**
-   * The states that a live read of `name` can have found after the object of `seen` was created. Unlike a
-   * cache, a live read is never older than an object that its sender has seen.
+   * The states that a live read of `name` can have returned after the object of the change `seen` was
+   * created. Unlike a cache, a live read is never older than an object that its sender has already seen.
    */
   statesSince<T extends ApiObject>(
     seen: ObjectChange<ApiObject>,
@@ -226,7 +226,10 @@ export class ComponentView {
       )
   }
 
-  /** Whether a leader must know of the change: it is its own acknowledged write, or not after the horizon. */
+  /**
+   * Whether the leader of `term` must know of the change: either the change is that leader's own acknowledged
+   * write, or it is no later than the horizon.
+   */
   isKnown(change: ObjectChange<ApiObject>, term: ObservedTerm | undefined): boolean {
     const isOwn = change.causes.every(({ origin, outcome }) => origin.term === term && outcome !== 'unknown')
     return change.revision <= this.horizon || (change.causes.length > 0 && isOwn)

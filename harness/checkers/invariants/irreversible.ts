@@ -1,6 +1,7 @@
 /**
- * An irreversible action rests on a state that is no older than the reconcile that decided it. This file
- * says which actions are irreversible. For those, no lag of a cache excuses a state from before the decision.
+ * An irreversible action must be based on a state that is no older than the reconcile that decided it. This
+ * file says which actions are irreversible. For those actions, a lagging cache does not excuse a state from
+ * before the decision.
  */
 import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
 import { isConditionTrue } from '../../../lib/api/meta/conditions.ts'
@@ -42,7 +43,7 @@ const finalUpdates: Readonly<Record<string, readonly Test<never>[]>> = {
     (before: Pod, after: Pod) => isPodReady(before) && !isPodReady(after),
     (before: Pod, after: Pod) => !isPodTerminal(before) && isPodTerminal(after),
   ],
-  // A higher allowance is final, because an eviction can use it at once.
+  // Raising `disruptionsAllowed` is irreversible, because an eviction can use the allowance at once.
   PodDisruptionBudget: [
     (before: PodDisruptionBudget, after: PodDisruptionBudget) => allowedBy(after) > allowedBy(before),
   ],

@@ -28,7 +28,7 @@ export function parseIndexList(text: string | undefined): number[] {
   })
 }
 
-/** The reasons to end that follow from the Job's own status. */
+/** The reasons for the Job to end that follow from its own status. */
 function evidentReasons(job: Job): Readonly<Record<string, unknown>> {
   const { backoffLimit, maxFailedIndexes = Infinity, completions = 1, successPolicy } = job.spec
   const completed = parseIndexList(job.status.completedIndexes)
@@ -45,7 +45,10 @@ function evidentReasons(job: Job): Readonly<Record<string, unknown>> {
   }
 }
 
-/** Judges a new status of a Job that had no outcome. `ever` are all versions of its pods. */
+/**
+ * Checks a new status of a Job that had not yet succeeded or failed. `ever` holds every version of the Job's
+ * pods.
+ */
 export function outcomeProblem(job: Job, ever: readonly Pod[], view: ComponentView): ReadProblem {
   const { spec, status } = job
   const deadlineMs =

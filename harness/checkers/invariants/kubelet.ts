@@ -50,7 +50,10 @@ function statusProblem(before: Pod, after: Pod): ReadProblem {
   )
 }
 
-/** Checks a rejection for node affinity. The kubelet rereads its Node first, so no cache excuses it. */
+/**
+ * Checks a rejection for node affinity. The kubelet rereads its Node first, so no stale cache excuses a wrong
+ * rejection.
+ */
 function rejectionProblem(before: Pod, after: Pod, { objects }: ComponentView): ReadProblem {
   if (after.status.reason !== 'NodeAffinity' || before.status.reason === 'NodeAffinity') return undefined
   const binding = objects.history(pods, keyOf(after)).findLast((change) => !change.before?.spec.nodeName)
@@ -63,7 +66,10 @@ function rejectionProblem(before: Pod, after: Pod, { objects }: ComponentView): 
 
 const fails = (handler: Pick<Probe, 'exec'> | undefined): boolean => handler?.exec?.command?.[0] === 'false'
 
-/** Whether the pod has a failing probe, or a readiness gate, whose condition nothing in a run sets. */
+/**
+ * Whether the pod has a failing readiness probe, or a readiness gate. Nothing in a run sets a gate's
+ * condition.
+ */
 const isNeverReady = ({ spec }: Pod): boolean =>
   spec.readinessGates !== undefined || fails(spec.containers[0]?.readinessProbe)
 
@@ -74,7 +80,7 @@ function isInadmissible({ spec }: Pod): boolean {
   )
 }
 
-/** Judges what the spec demands of a status. */
+/** Checks that the pod's status is possible under its spec. */
 function specProblem(pod: Pod, wallMs: number): ReadProblem {
   const { spec, status } = pod
   const { started, state } = status.containerStatuses?.[0] ?? {}

@@ -60,7 +60,8 @@ function ownerStates(
     from,
   )
   const own = states.map((state) => (state?.metadata.uid === reference.uid ? state : undefined))
-  // The collector must confirm an absence with a live read, so the time before the creation does not count.
+  // Drop the states before the owner's creation. The collector must confirm an absence with a live read,
+  // which cannot see that time.
   return own.slice(Math.max(0, own.findIndex(Boolean)))
 }
 
@@ -91,8 +92,8 @@ function policyProblem(
 }
 
 /**
- * The collector records an owner that orphans its dependents. An object that referred to that owner at the
- * time must not be deleted for that reference.
+ * The garbage collector keeps a record of each owner that orphans its dependents. An object that referred to
+ * the owner when it was recorded must not be deleted because of that reference.
  */
 function orphanProblem({ kind, key, before }: ObjectChange, { objects }: ComponentView): ReadProblem {
   if (isCommon(kind)) return undefined
@@ -132,8 +133,8 @@ function collectionProblem(change: ObjectChange, view: ComponentView): ReadProbl
   if (!isOrphaning && !removesFinalizer(change, 'foregroundDeletion')) return undefined
   const isDependent = ({ metadata }: ApiObject): unknown =>
     metadata.ownerReferences?.some((each) => each.uid === uid && (isOrphaning || each.blockOwnerDeletion))
-  // A dependent that is not orphaned gets deleted. So no stale cache excuses overlooking a dependent that
-  // predates the owner's deletion.
+  // A dependent that the collector fails to orphan would be deleted. So no stale cache excuses overlooking a
+  // dependent that predates the owner's deletion.
   const deletedAt = view.objects.history(change.kind, change.key).findLast(beginsDeletion)?.revision ?? 0
   const known = isOrphaning
     ? new ComponentView(view.objects, view.wallMs, () => Math.max(view.horizon, deletedAt))
@@ -287,7 +288,7 @@ function desiredHealthyOf({ metadata, spec }: PodDisruptionBudget, objects: Obje
   const owners = objects.list(replicaSets).filter((set) => uids.includes(set.metadata.uid))
   if (owners.length < new Set(uids).size) return undefined
   const scale = owners.reduce((total, set) => total + set.spec.replicas, 0)
-  // Without a scale, nothing says how many pods there should be, so no disruption is allowed.
+  // If the owners' scale is zero, the expected number of pods is unknown, so no disruption is allowed.
   if (scale === 0) return Infinity
   return minAvailable === undefined
     ? Math.max(0, scale - Number(maxUnavailable))
@@ -302,8 +303,8 @@ export const disruptionInvariant: ControllerInvariant = {
       const { namespace } = after.metadata
       const isPending = (name: string): boolean =>
         (parseApiTime(before.status.disruptedPods?.[name]) ?? 0) > view.wallMs - 110_000
-      // A pod whose eviction is pending is never healthy, however stale the cache: the controller finds it in
-      // `disruptedPods`, or sees it terminate.
+      // A pod whose eviction is pending never counts as healthy, however stale the cache is. The controller
+      // either finds the pod in `disruptedPods`, or sees that it is terminating.
       const healthy = view
         .all(pods, namespace)
         .filter((pod) => isHealthyIn(after, pod))

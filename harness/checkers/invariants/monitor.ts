@@ -24,10 +24,12 @@ export interface InvariantMonitorOptions {
 /** The author of the writes of controllers that have no ServiceAccount. */
 export const managerAuthor = 'controller-manager'
 
-/** These authors need no precondition: their writes do no harm to a successor of the intended object. */
+/**
+ * These authors need no precondition. Their writes do no harm if they hit a newer object with the same name.
+ */
 const unconditionalAuthors = new Set(['user', 'namespace-controller', 'ttl-controller'])
 
-/** What holds for the writes of all components. */
+/** The rule that applies to the writes of all components. */
 const componentRule: SafetyRule = {
   kind: undefined,
   check: ({ before, after, causes }) => {
@@ -93,7 +95,8 @@ export function monitorInvariants(options: InvariantMonitorOptions): (write: Api
     const names = byAuthor.get(author) ?? []
     // A kubelet is exempt: it decides from its own containers, and deletes only pods that are terminating.
     const mustBeCurrent = names.length > 0 && author !== 'kubelet' && isIrreversible(change)
-    // A leader's caches catch up when its term begins, so nothing older excuses any of its writes.
+    // A leader's caches catch up when its term begins, so no state from before the term excuses any of its
+    // writes.
     const view = mustBeCurrent
       ? decidedView(change.causes, `${subject} changed for good`)
       : viewSince(changeTermOf(change)?.startRevision ?? 0)
@@ -111,7 +114,10 @@ export function monitorInvariants(options: InvariantMonitorOptions): (write: Api
   }
 }
 
-/** Undefined if the requests that may have made the change come from different leaders or components. */
+/**
+ * The author of the change. Undefined if the requests that may have made it come from different leaders or
+ * components.
+ */
 function authorOf({ causes }: ObjectChange): string | undefined {
   const [first] = causes
   const isClear = causes.every(

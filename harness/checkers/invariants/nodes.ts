@@ -74,7 +74,10 @@ function reachesVolumes(objects: ObjectLog, pod: Pod, node: Node, at?: number): 
   })
 }
 
-/** See "a pod waits for a disowned ephemeral claim" in `transcripts/exemptions.txt`. */
+/**
+ * Whether all claims of the pod are bound and not terminating, and the pod owns its ephemeral ones. See
+ * "a pod waits for a disowned ephemeral claim" in `transcripts/exemptions.txt`.
+ */
 export function hasUsableClaims(objects: ObjectLog, pod: Pod): boolean {
   return (pod.spec.volumes ?? []).every((volume) => {
     const name = volumeClaimNameOf(pod, volume)
@@ -99,8 +102,8 @@ function hasUnusableDeviceClaim(objects: ObjectLog, { metadata, status }: Pod): 
 
 function bindingProblem(pod: Pod, view: ComponentView, change: ObjectChange<Pod>): ReadProblem {
   if (hasOtherScheduler(pod)) return 'belongs to another scheduler'
-  // For a pod with claims, any past state of the node counts. Its binding waits until the claims are bound or
-  // attached, long after the node was chosen.
+  // For a pod with claims, accept any past state of the node. The pod's binding waits until the claims are
+  // bound or attached, which can be long after the node was chosen.
   const chosenAt = volumeClaimNamesOf(pod).length > 0 || waitsForDevices(pod, view) ? 0 : view.horizon
   const node = view.objects
     .states(nodes, assignedNodeOf(pod), chosenAt)
@@ -122,8 +125,8 @@ function bindingProblem(pod: Pod, view: ComponentView, change: ObjectChange<Pod>
   if (!isKnown(pod)) return undefined
   const bound = view.objects.list(pods).filter((each) => assignedNodeOf(each) !== '' && isKnown(each))
   const isOther = (each: Pod): boolean => each.metadata.uid !== pod.metadata.uid && !isPodTerminal(each)
-  // Whether the scheduler's cache may have had the pod on any node. That is not so for a pod that was bound
-  // at its first attempt.
+  // Whether the scheduler may have assumed the pod on any node. It has not if the pod was bound at its first
+  // attempt.
   const mayBeAssumed = (each: Pod): boolean =>
     each.status.conditions !== undefined || !bound.some(({ metadata }) => metadata.uid === each.metadata.uid)
   return placementProblem(pod, node, {
@@ -155,7 +158,10 @@ function fits(objects: ObjectLog, pod: Pod, node: Node): boolean {
   )
 }
 
-/** A pod that a budget protects is preempted only if removing the unprotected ones cannot be enough. */
+/**
+ * Checks that a pod that a budget protects is preempted only if removing the unprotected pods cannot make
+ * enough room.
+ */
 function budgetProblem(victim: Pod, view: ComponentView): ReadProblem {
   const isProtected = ({ metadata }: Pod): boolean => metadata.labels?.['app'] === protectedApp
   const budgets = view.lasting(podDisruptionBudgets, victim.metadata.namespace, isLive)
@@ -244,8 +250,8 @@ function healthTaints(node: Node | undefined): string[] {
 }
 
 /**
- * Whether the change taints the node for eviction. Its time is reliable, because a node becomes unreachable
- * long after the faults that delay single requests.
+ * Whether the change taints the node for eviction. The time of such a change is reliable, because a node
+ * becomes unreachable long after the faults that delay single requests have ended.
  */
 function beginsEviction({ before, after }: ObjectChange<Node>): boolean {
   return (
@@ -275,7 +281,7 @@ function evictionProblem(change: ObjectChange<Node>, { objects }: ComponentView)
   )
 }
 
-/** What is left to do for a node that never sends a heartbeat. */
+/** Describes what the node controller has yet to do for a node that never sends a heartbeat. */
 function silenceProblem(node: Node, objects: ObjectLog): ReadProblem {
   const ready = objects
     .list(pods)

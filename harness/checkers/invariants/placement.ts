@@ -1,4 +1,7 @@
-/** Where a pod may run among other pods. It shares no code with the scheduler or the kubelet's admission. */
+/**
+ * Checks the placement of a pod among other pods. This file shares no code with the scheduler or the
+ * kubelet's admission.
+ */
 import { matchesRequiredNodeAffinity } from '../../../lib/api/core/node-affinity.ts'
 import { findUntoleratedTaint } from '../../../lib/api/core/taints.ts'
 import { parseQuantity, toMilli } from '../../../lib/api/meta/quantity.ts'
@@ -33,9 +36,9 @@ function requestOf({ spec }: Pod, resource: string): number {
 }
 
 /**
- * Checks that the pods `together` fit on the node, in the resources and host ports that `judged` need. A pod
- * that was created with a node name can overfill a node, which keeps out only the pods with the same needs.
- * Workloads use one host address, so it is ignored.
+ * Checks that the pods `together` fit on the node, considering only the resources and host ports that the
+ * pods `judged` need. A pod that was created with a node name can overfill a node, and then keeps out only
+ * the pods that need the same resource. Workloads use one host address, so `hostIP` is ignored.
  */
 export function crowdingProblem(
   node: Node | undefined,

@@ -63,7 +63,7 @@ export function knownDeletions(
   change: ObjectChange<Pod>,
   view: ComponentView,
 ): ReadonlySet<string | undefined> {
-  // Controllers share a leader, but learn of each other's writes only from the cache.
+  // All controllers run in one leader process, but they learn of each other's writes only from the cache.
   const author = change.causes[0]?.origin.author
   const isKnown = (each: ObjectChange<Pod>): boolean =>
     each.causes[0]?.origin.author === author
@@ -80,9 +80,9 @@ export function podsOf(objects: ObjectLog, { metadata }: ApiObject): Pod[] {
 }
 
 /**
- * A controller must not create a pod while `limit` pods that it knows of are active, however stale its cache.
- * Each creation that it could not account for, because the response was lost or another leader or a user
- * created the pod, raises the limit by one.
+ * A controller must not create a pod while `limit` pods that it knows of are active, however stale its cache
+ * is. The limit rises by one for each creation that the controller could not account for, because the
+ * response was lost or because another leader or a user created the pod.
  */
 export function surplusProblem(
   change: ObjectChange<Pod>,
@@ -116,7 +116,10 @@ export function surplusProblem(
   )
 }
 
-/** An adoption follows a live read of the owner, so the owner was live after the pod became an orphan. */
+/**
+ * Checks that the owner was live at some time after the pod became an orphan. A controller must confirm that
+ * with a live read before it adopts the pod.
+ */
 function adoptionProblem<T extends ApiObject>(kind: Kind<T>, pod: Pod, objects: ObjectLog): ReadProblem {
   const owner = controllerOf(pod)
   const orphaning = objects

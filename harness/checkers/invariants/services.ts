@@ -70,7 +70,7 @@ function slicedAddresses(objects: ObjectLog, { metadata }: Service, manager: str
   return objects.list(endpointSlices, metadata.namespace).filter(isOwn).flatMap(readyInSlice)
 }
 
-/** Judges what Endpoints and EndpointSlices take from the spec of their Service. */
+/** Checks the fields that Endpoints and EndpointSlices copy from the spec of their Service. */
 function shapeProblem(
   { spec }: Service,
   { metadata }: ApiObject,

@@ -61,7 +61,10 @@ function problemOfAll(sets: readonly StatefulSet[], find: (set: StatefulSet) => 
   return problems.includes(undefined) ? undefined : problems.at(-1)
 }
 
-/** The names from `start` to before `end` that have had no available pod, other than `deleted` ones. */
+/**
+ * The pod names with ordinals from `start` to `end - 1` that have had no available pod in any recent state. A
+ * pod whose uid is in `deleted` does not count as available.
+ */
 function unavailableIn(
   view: ComponentView,
   set: StatefulSet,
@@ -109,9 +112,9 @@ function currentRevisions(
 }
 
 /**
- * Below the partition, a pod comes back in the current revision, unless that revision is lost. During faults,
- * some recent state would excuse any revision. But caches do not go back, so only the states since the
- * leader's last write of the status count.
+ * Below the partition, a deleted pod must be recreated in the current revision, unless that revision is lost.
+ * During faults, some recent state would excuse any revision. But a cache never moves backwards, so only the
+ * states since the leader's last write of the status count.
  */
 function revisionProblem(pod: Pod, view: ComponentView, change: ObjectChange<Pod>): ReadProblem {
   const term = changeTermOf(change)
@@ -125,7 +128,7 @@ function revisionProblem(pod: Pod, view: ComponentView, change: ObjectChange<Pod
     .changesOf(statefulSets)
     .findLast((each) => each.after?.metadata.uid === controllerOf(pod)?.uid && isOwn(each) && isOwn(change))
   const { currentRevision, updateRevision, collisionCount } = report?.after?.status ?? {}
-  // A status that reports a collision only repeats the earlier one, and says nothing about the cache.
+  // A status that reports a collision only repeats the earlier status, and says nothing about the cache.
   const cached = currentRevision === updateRevision || collisionCount ? undefined : currentRevision
   const sets = view
     .owners(statefulSets, pod)
@@ -173,7 +176,10 @@ function identityProblem(view: ComponentView, { spec }: StatefulSet, pod: Pod): 
   )
 }
 
-/** An owner makes the garbage collector delete the claim, so only the retention policy may add one. */
+/**
+ * An owner reference makes the garbage collector delete the claim, so the controller may add one only if the
+ * retention policy says so.
+ */
 const claimOwnerRule = on(persistentVolumeClaims, ({ before, after }, view) => {
   if (!after) return 'was deleted by the StatefulSet controller'
   const owner = controllerOf(after)

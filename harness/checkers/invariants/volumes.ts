@@ -1,4 +1,7 @@
-/** The invariants of the volume controllers, each stated in its `rule`. See `invariant.ts` for excuses. */
+/**
+ * The invariants of the volume controllers. Each `rule` says what is guaranteed. `invariant.ts` says which
+ * *recent* states excuse a write.
+ */
 import { nodes } from '../../../lib/api/core/node.ts'
 import { persistentVolumeClaims } from '../../../lib/api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../../lib/api/core/persistent-volume.ts'

@@ -7,5 +7,5 @@ export const workloadZoneLabel = 'topology.kubernetes.io/zone'
  */
 export const silentZone = 'silent'
 export const outOfServiceTaint = 'node.kubernetes.io/out-of-service'
-/** The value of the label `app` on the pods of which the budget allows no disruption. */
+/** The value of the label `app` on the pods whose disruption budget allows no disruption. */
 export const protectedApp = 'protected'

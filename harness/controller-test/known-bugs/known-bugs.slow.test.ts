@@ -82,9 +82,9 @@ t.test('published bugs are found, and their twins pass', { timeout }, async (t) 
   for (const [at, { report, mistake, fault, problem }] of bugs.entries()) {
     const titles = broken[at]?.problems.map((one) => problemTitle(one).replace(/(own-)?bug-\d+/, 'default'))
     t.ok(titles?.includes(problem), `${report} ${mistake}`, { titles })
-    const { injected, problems, doubt } = defined(twins[at], 'a run')
+    const { injected, problems, inconclusiveReason } = defined(twins[at], 'a run')
     t.same(
-      [injected[0]?.id ?? 'none', problems.map(problemTitle), doubt],
+      [injected[0]?.id ?? 'none', problems.map(problemTitle), inconclusiveReason],
       [fault, [], undefined],
       `the twin of ${report}`,
     )

@@ -93,10 +93,13 @@ async function probeWith(
   )
   // If a change makes the controller fail, the generated scenario will show that again and report it.
   const created =
-    result.steps.length > 2 ? { steps: result.steps.slice(0, 2), problems: [], doubt: undefined } : {}
+    result.steps.length > 2
+      ? { steps: result.steps.slice(0, 2), problems: [], inconclusiveReason: undefined }
+      : {}
   const isTried = result.steps.length <= 2 || result.problems[0]?.type === 'step failed'
   if (isTried) throwIfUnfinished(result)
-  const failing = !isTried && (result.doubt || result.problems.length > 0) ? candidate() : undefined
+  const failing =
+    !isTried && (result.inconclusiveReason || result.problems.length > 0) ? candidate() : undefined
   if (failing) effective.push(failing)
   const changes = effective.length > 0 ? effective : ignored.splice(0, changesMax)
   return {

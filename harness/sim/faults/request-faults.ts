@@ -60,7 +60,7 @@ export interface RequestFaultOptions {
   readonly usualLagMs: number
   /** How long a cache can take to catch up after a fault of the schedule. */
   readonly recoveryMs: number
-  readonly strikes: () => readonly Injection[]
+  readonly injections: () => readonly Injection[]
 }
 
 interface Delay {
@@ -80,7 +80,7 @@ export class RequestFaults {
     this.#options = options
   }
 
-  /** Whether this is the time for faults, whatever their rates. */
+  /** Whether the period of faults has begun and not yet ended, whatever the rates of the faults are. */
   get isInPeriod(): boolean {
     const { nowMs } = this.#simulation.world
     return nowMs >= this.#options.startMs && nowMs < this.#options.endMs
@@ -90,7 +90,10 @@ export class RequestFaults {
     return Boolean(this.#options.rates[name]) && this.isInPeriod
   }
 
-  /** Decides whether the fault affects the next request, or whatever has drawn `percentile`. */
+  /**
+   * Decides whether the fault affects the next request. A given `percentile` replaces the random draw from 0
+   * to 99.
+   */
   occurs(name: Name, percentile?: number): boolean {
     return this.isActive(name) && (percentile ?? this.random.int(100)) < (this.#options.rates[name] ?? 0)
   }
@@ -119,18 +122,18 @@ export class RequestFaults {
     return horizonMs
   }
 
-  /** The time by which no process waits any longer because of a fault so far. */
+  /** The time at which the delays of all faults so far have ended. */
   recoveredMs(): number {
     return Math.max(0, ...this.#allDelays().map(({ endMs }) => endMs))
   }
 
   #allDelays(): Delay[] {
-    const { recoveryMs, strikes } = this.#options
+    const { recoveryMs, injections } = this.#options
     // A restart causes no delay, because the new process begins with fresh caches.
     const isRestart = ({ fault, targets }: Injection): boolean =>
       (fault.kind === 'kill' || fault.kind === 'stop') &&
       targets.every((name) => isOfKind(name, 'controller-manager', 'scheduler', 'kubelet'))
-    const scheduled = strikes()
+    const scheduled = injections()
       .filter((injection) => !isRestart(injection))
       .map((injection) => ({ ...injection, endMs: injection.endMs + recoveryMs }))
     return [...this.#delays, ...scheduled]

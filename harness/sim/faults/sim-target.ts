@@ -34,7 +34,10 @@ export interface Administration {
   defragment?(name: string): boolean
 }
 
-/** What faults can act on. In a layer that lacks a part, the faults of that part hit nothing. */
+/**
+ * The parts of a simulation that faults can act on. If a layer lacks a part, faults of that part have no
+ * effect.
+ */
 export interface SimParts {
   readonly simulation: Simulation
   readonly store?: Members
@@ -190,7 +193,10 @@ function fillDisk({ slot, store, overrides }: FaultSite): Removal {
   return together([undo, notifyBackend])
 }
 
-/** The removal of a one-time operation, which undoes nothing. */
+/**
+ * The `Removal` of a one-time operation: a function that does nothing, or undefined if the operation did not
+ * apply.
+ */
 function lasting(isDone: boolean | undefined): Removal {
   return isDone ? () => {} : undefined
 }

@@ -53,7 +53,7 @@ export const simLayers: readonly SimLayerEntry[] = [
   {
     name: 'controllers',
     summary: 'controllers, schedulers and kubelets on a model API',
-    // This layer has more than half of all coverage counters, and many need a run that is aimed at them.
+    // This layer has more than half of all coverage counters, and many need a run that targets them.
     share: 11,
     testSeeds: 34,
     load: async () => (await import('./controllers/layer.ts')).controllersLayer,

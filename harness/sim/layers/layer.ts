@@ -9,13 +9,16 @@ import type { Schedule } from '../../../lib/faults/fault.ts'
 export interface BaseScenario {
   /** The layer's name in the catalog. */
   readonly scope: string
-  /** In decimal. */
+  /** The seed, as a decimal integer. */
   readonly seed: string
   readonly schedule: Schedule
 }
 
 export interface LayerRunOptions {
-  /** Receives a function that fails this run, for unhandled rejections. */
+  /**
+   * Called at the start with a function that fails this run. The caller uses it to report unhandled
+   * rejections.
+   */
   readonly onStart?: ((fail: (error: unknown) => void) => void) | undefined
   /** Stops the run at this time and checks what has happened so far. */
   readonly untilMs?: number | undefined
@@ -34,7 +37,10 @@ export interface SimResult<S extends BaseScenario = BaseScenario> {
 }
 
 export interface Layer<S extends BaseScenario = BaseScenario> {
-  /** `workload` is one of `workloads`, and replaces those that the seed would choose. */
+  /**
+   * Generates a seed's scenario. `workload` is one of `workloads`, and replaces those that the seed would
+   * choose.
+   */
   scenarioOf(seed: bigint, workload?: string): S
   readonly workloads?: readonly string[]
   /** Validates a saved scenario for replay. @throws RangeError that names the first invalid field */
@@ -49,10 +55,11 @@ export interface Layer<S extends BaseScenario = BaseScenario> {
   /** Bounds shrinking by runs instead of time, so that it gives the same result on every machine. */
   readonly shrinkRunsMax: number
   /**
-   * Changes a scenario that came close to a coverage counter, to give it a better chance of reaching the
-   * counter. `runs` is the number of runs that have reached the counter so far.
+   * Gives a target state to a scenario that came close to a coverage counter, so that it has a better chance
+   * of reaching the counter. Returns undefined to give up. `runs` is the number of runs that have reached the
+   * counter so far.
    */
-  aimAt?(scenario: S, counter: string, runs: number): S | undefined
+  withTargetState?(scenario: S, counter: string, runs: number): S | undefined
   /** Lines that describe a failing scenario apart from its schedule, such as the user's actions. */
   describe(scenario: S): readonly string[]
 }

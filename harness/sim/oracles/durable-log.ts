@@ -82,7 +82,10 @@ export class DurableLog {
     }
   }
 
-  /** Moves on to the next segment once it has a frame. Being preallocated, the file exists earlier. */
+  /**
+   * Moves on to the next segment once that segment has a frame. Its file exists earlier, because segments are
+   * preallocated.
+   */
   #enterNextSegment(): boolean {
     const bytes = this.#disk.durableBytes(this.#nextPath)
     const result = bytes && decodeSegmentHeader(bytes)

@@ -1,10 +1,16 @@
-/** Collects what the processes of a simulation record, and keeps all of it only near the violation. */
+/**
+ * Collects the events that the processes of a simulation record. Only the events near the violation are all
+ * kept.
+ */
 import { isElectionMessage, type TracedMemberState, type TraceEvent } from '../../../lib/trace/events.ts'
 import { merged } from '../../../lib/trace/records.ts'
 import type { EventRecord } from '../../../lib/trace/trace.ts'
 import { countBefore } from '../../checkers/sorted.ts'
 
-/** How many events are held in full. A checker of histories can find a violation long after it happened. */
+/**
+ * How many recent events are held in full. The number is large, because a history checker can find a
+ * violation long after it happened.
+ */
 const recentMax = 100_000
 const kept = { before: 3_000, after: 300, elections: 3_000 }
 
@@ -17,7 +23,10 @@ export class EventLog {
     this.#elections = electionsIn([...this.#elections, ...this.#recent.splice(0, recentMax / 2)])
   }
 
-  /** The record of a run that ended at `endMs`, complete around `atMs`, with all of `others`. */
+  /**
+   * The record of a run that ended at `endMs`. It has every event around `atMs`, only the events of
+   * `electionsIn` elsewhere, and all of `others`.
+   */
   around(atMs: number, endMs: number, others: readonly TraceEvent[]): EventRecord {
     const recent = this.#recent
     const from = Math.max(0, countBefore(recent, (event) => event.atMs <= atMs) - kept.before)

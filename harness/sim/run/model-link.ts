@@ -65,7 +65,10 @@ export class ModelLink {
     return untilAborted(response, signal)
   }
 
-  /** Resolves when watch events that the server sends now have arrived, but not while `isStalled()`. */
+  /**
+   * Waits for the time that watch events take to reach the process, and then for as long as the link is cut
+   * or `isStalled()` is true.
+   */
   async deliver(isStalled: () => boolean): Promise<void> {
     const { faults, process } = this
     const link = this.#simulation.world.network.links.faults(this.#server, process.name)

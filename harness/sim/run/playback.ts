@@ -27,8 +27,8 @@ import type { Violate } from '../../checkers/verdict.ts'
 const convergeWithinMs = 400_000
 
 /**
- * This many changes of one object are a violation. Components that undo each other's writes would take hours
- * of CPU time to reach a virtual deadline.
+ * This many changes of one object are a violation. Without this limit, components that undo each other's
+ * writes would take hours of CPU time to reach a virtual deadline.
  */
 const changesPerNameMax = 5000
 
@@ -142,7 +142,7 @@ export class ActionPlayback {
   }
 }
 
-/** Components log errors only for what should never happen, so each is a violation. */
+/** Makes each logged error a violation, because components log errors only for what should never happen. */
 export function failingOnErrors(
   simulation: Simulation,
   platform: Platform,

@@ -110,7 +110,8 @@ async function play(scenario: SimScenario, parts: Parts, { task }: ScenarioRunOp
   store.start()
   plane?.start(faultsEndMs)
   workload.start()
-  // Each member has a witness, a client that watches through it. Add a witness that uses any member.
+  // Each member already has a witness, which is a client that watches through that member. Add a witness that
+  // uses any member.
   workload.addMember(undefined)
   simulation.background('leases', keepLease(simulation, store, clockRateMaxOf(scenario)))
   await Promise.all([
@@ -167,9 +168,9 @@ function evaluate(scenario: SimScenario, { store, nemesis, workload }: Parts): O
     clockRateMax: clockRateMaxOf(scenario),
     ...(reads && { reads }),
   }
-  const strikes = nemesis.injections
-  // A strike is a fault that was injected. A run without any is inconclusive, which a doubt expresses.
-  const doubts = strikes.length === 0 ? ['no fault had a target'] : []
+  const injections = nemesis.injections
+  // A run in which no fault was injected is inconclusive.
+  const inconclusiveReasons = injections.length === 0 ? ['no fault had a target'] : []
   return {
     subject:
       scenario.scope === 'store'
@@ -177,9 +178,9 @@ function evaluate(scenario: SimScenario, { store, nemesis, workload }: Parts): O
         : 'the simulated control plane',
     history,
     checkOptions,
-    strikes,
+    injections,
     samples: store.observer.samples,
-    verdict: mergeVerdicts([verdictOf([], doubts), checkHistory(history, checkOptions)]),
+    verdict: mergeVerdicts([verdictOf([], inconclusiveReasons), checkHistory(history, checkOptions)]),
   }
 }
 

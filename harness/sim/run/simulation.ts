@@ -26,11 +26,12 @@ const pollMs = 50
 const endWithinMs = 600_000
 
 /** What a layer adds to the record of a run. `verdict` is merged with the simulation's own violations. */
-export interface Observations
-  extends Partial<Pick<Run, 'history' | 'checkOptions' | 'strikes' | 'samples' | 'verdict'>> {
+export interface Observations extends Partial<Pick<Run, 'history' | 'checkOptions' | 'samples' | 'verdict'>> {
   /** What was simulated, such as `3 simulated members`. */
   readonly subject: string
-  /** By their paths, the values of the fields that the layer accepts and does not use. */
+  /** The faults that were injected. */
+  readonly injections?: Run['strikes']
+  /** The fields of the scenario that the layer accepts and does not use, by their paths. */
   readonly ignored?: Readonly<Record<string, unknown>>
 }
 
@@ -46,7 +47,7 @@ export class Simulation {
   readonly roles = new Map<ProcessOrRole, () => readonly string[]>()
   /** Called at the end of a run with a violation, to log what would be too costly to log in every run. */
   readonly onViolation: (() => void)[] = []
-  /** Gives the changes of API objects, at the end of a recorded run. */
+  /** Returns the changes of API objects. Called at the end of a recorded run. */
   objectChanges: () => readonly TraceEvent[] = () => []
   /** Receives the steps of every member's Raft. */
   trace: Platform['trace']
@@ -73,7 +74,7 @@ export class Simulation {
     return this.#recorder.isComplete
   }
 
-  /** Violations that no checker reported are crashes. */
+  /** The violations so far. One that no checker reported is attributed to the checker `crash`. */
   get violations(): readonly Violation[] {
     return this.world.violations.map(({ atMs, message }) => ({
       ...(this.#sources.get(message) ?? { checker: 'crash' }),
@@ -124,7 +125,7 @@ export class Simulation {
 
   resultOf<S extends BaseScenario>(
     scenario: S,
-    { subject, verdict, strikes = [], ignored = {}, ...seen }: Observations,
+    { subject, verdict, injections = [], ignored = {}, ...seen }: Observations,
   ): SimResult<S> {
     const { world } = this
     const violations = [...this.violations, ...(verdict?.violations ?? [])]
@@ -136,13 +137,15 @@ export class Simulation {
           message: `the layer ${scenario.scope} ignores scenario.${path}`,
           isMistake: true,
         })),
-      // A violation ends the run before its later faults.
-      ...(violations.length > 0 ? [] : missesOf(scenario.schedule, strikes, processes)),
+      // Report faults that had no effect only if there was no violation, which ends a run before its later
+      // faults.
+      ...(violations.length > 0 ? [] : missesOf(scenario.schedule, injections, processes)),
     ]
     return {
       run: {
         title: `${subject}, seed ${scenario.seed}`,
-        // A seed does not determine the aim, so an aimed run can be replayed only from its scenario.
+        // The seed does not determine the target state (`aim`), so a targeted run can be replayed only from
+        // its scenario.
         command:
           'aim' in scenario
             ? 'npm run sim -- --scenario run.json'
@@ -151,7 +154,7 @@ export class Simulation {
         traceHash: world.loop.traceHash,
         history: { operations: [], watches: [], startRevision: 0, isShared: true, stalls: [] },
         checkOptions: { isTimeVirtual: true },
-        strikes: strikes.map((one) => ({ ...one, evidence: `injected into ${one.targets.join(', ')}` })),
+        strikes: injections.map((one) => ({ ...one, evidence: `injected into ${one.targets.join(', ')}` })),
         misses,
         samples: [],
         endMs: world.nowMs,
@@ -163,7 +166,8 @@ export class Simulation {
             )
           : undefined,
         ...seen,
-        // Doubts explain why a run proves nothing, so they do not apply to a run that found a violation.
+        // Inconclusive reasons explain why a run proves nothing, so they do not apply to a run that found a
+        // violation.
         verdict: verdictOf(violations, violations.length > 0 ? [] : verdict?.doubts),
         log: world.logLines,
       },
@@ -185,8 +189,8 @@ export class Simulation {
   }
 
   /**
-   * Calls one listener per firing, so faults that share a trigger occur in sequence. False if none was
-   * waiting.
+   * Fires a trigger, and returns whether a listener was waiting. Each firing calls only one listener, so
+   * faults that share a trigger occur in sequence.
    */
   fire(trigger: Trigger, name: string): boolean {
     const listener = this.#waiting.get(trigger)?.shift()
@@ -194,7 +198,7 @@ export class Simulation {
     return listener !== undefined
   }
 
-  /** A task that fails is a violation. */
+  /** Lets `task` run in the background, and reports its failure as a violation. */
   background(name: string, task: Promise<unknown>): void {
     task.catch((error: unknown) => {
       const { stack } = propertiesOf(error)

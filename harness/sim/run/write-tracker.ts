@@ -1,6 +1,7 @@
 /**
  * Notes what each component knew when it sent a write, and turns the object log into the events of a report.
- * It only listens to promises that its callers get unchanged, so that recording does not reorder a run.
+ * The tracker returns the backend's promises unchanged and only listens to them, so that recording does not
+ * reorder a run.
  */
 import { parseFencedPath, termRecordOf } from '../../../lib/api/coordination/leader-term.ts'
 import { leases } from '../../../lib/api/coordination/lease.ts'

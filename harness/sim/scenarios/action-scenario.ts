@@ -27,6 +27,7 @@ export interface ActionScenario<C extends Choices> extends BaseScenario {
   readonly rates: RequestFaultRates
   readonly faultsEndMs: number
   readonly actions: readonly UserAction[]
+  /** The target state. Saved scenarios have this field name. */
   readonly aim?: TargetState
 }
 

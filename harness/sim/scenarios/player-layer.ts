@@ -8,7 +8,8 @@ import { Simulation } from '../run/simulation.ts'
 
 export interface PlayerScenario extends BaseScenario {
   /**
-   * `seed` and the state at that point determine the details, so an action stays valid if others are removed.
+   * An action's `seed`, together with the state when the action is played, determines its details. So an
+   * action stays valid if shrinking removes others.
    */
   readonly actions: readonly { readonly kind: string; readonly seed: number }[]
 }

@@ -14,7 +14,7 @@ interface Profile {
   /** Faults that precede the generated ones in every seed. */
   readonly fixed?: Schedule
   readonly members: readonly number[]
-  /** Across all clients. */
+  /** The choices for the mean interval between client iterations, across all clients. */
   readonly turnEveryMs: readonly number[]
   /** `tuning` and `settings` override the random settings. */
   readonly tuning?: Partial<RaftTuning>

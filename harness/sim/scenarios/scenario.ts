@@ -18,7 +18,7 @@ export const endings = {
   blackout: { kind: 'power-cut', target: 'members' },
 } as const satisfies Record<string, UntimedFault>
 
-/** Whether the leader must stay through this ending. */
+/** Whether the leader must keep its leadership during this final fault. */
 export const isHarmless = (ending: string): boolean =>
   ending === 'deaf follower' || ending === 'killed follower'
 
@@ -55,7 +55,10 @@ export interface ScenarioSettings {
   readonly extraClients?: (typeof extraClientKinds)[number]
   /** Clients start their requests at multiples of this time, so that they race. */
   readonly burstMs?: number
-  /** `serializable` adds such a reader on each member, and judges it as if it were linearizable. */
+  /**
+   * `serializable` adds a serializable reader on each member, and checks its reads as if they were
+   * linearizable.
+   */
   readonly reads?: ReadMode
   /** Shrinking narrows the kinds of requests, and the period in which clients send them. */
   readonly traffic?: readonly TrafficKind[]
@@ -64,7 +67,9 @@ export interface ScenarioSettings {
 }
 
 interface CommonScenario {
-  /** In decimal. The seed determines everything else: latencies, timeouts, requests and torn writes. */
+  /**
+   * A decimal integer. The seed determines everything else: latencies, timeouts, requests and torn writes.
+   */
   readonly seed: string
   readonly schedule: Schedule
 }

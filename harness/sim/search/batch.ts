@@ -14,12 +14,18 @@ export interface SeedSearch {
   readonly layers: readonly { readonly name: string; readonly base: string; readonly stride: number }[]
   /** Replaces the workloads that the seeds would choose; see `Layer.scenarioOf`. */
   readonly workload?: string | undefined
-  /** Both count from the start of the process. No seed starts after either has passed. */
+  /**
+   * The budgets of wall time and CPU time, counted from the start of the process. No seed starts after either
+   * is spent.
+   */
   readonly wallMs?: number
   readonly cpuMs?: number
-  /** This many items run however long they take, which does not depend on the speed of the machine. */
+  /** At least this many items run, even beyond the budgets, so that a slow machine does not run fewer. */
   readonly itemsMin?: number
-  /** Divides the time by the hits of probes instead. The worker must come from `buildFocused`. */
+  /**
+   * Divides the time by the hits of probes instead of the layers' shares. The worker must come from
+   * `buildFocused`.
+   */
   readonly focus?: Focus
 }
 
@@ -43,7 +49,10 @@ export interface SearchBatch {
   readonly work: { readonly items: readonly BatchItem[] } | SeedSearch
   /** Whether to shrink the first failing scenario. */
   readonly shrinks: boolean
-  /** Whether to shrink the first failing scenario of each cause instead, to one with the same cause. */
+  /**
+   * Whether to shrink the first failing scenario of each cause, and not only the first of all. The shrunk
+   * scenario must fail with the same cause.
+   */
   readonly groupsByCause?: boolean
   /** Whether the batch ends at the first violation. */
   readonly bails?: boolean
@@ -53,7 +62,9 @@ export interface SearchBatch {
   readonly keepsRuns?: boolean
 }
 
-/** The statistics describe the original scenario, and `run` the shrunk one. */
+/**
+ * The result of one item. The statistics describe the original scenario, and `run` describes the shrunk one.
+ */
 export interface SeedResult extends Omit<SimResult, 'run'> {
   readonly layer: string
   readonly seed: string
@@ -101,7 +112,7 @@ const workerFlags = [
   '--min-semi-space-size=64',
   '--max-semi-space-size=64',
   '--single-threaded-gc',
-  // The profile is flat, so the compiler spends more time on inlining than that saves.
+  // The worker has no hot spot, so inlining costs the compiler more time than it saves.
   '--no-turbo-inlining',
 ]
 

@@ -4,10 +4,13 @@ import type { TargetedScenarios } from './targeted-scenarios.ts'
 import type { SeedSearch, Strategy } from './batch.ts'
 import { layerNamed } from '../layers/catalog.ts'
 
-/** One item in this many repeats an earlier seed of its layer, aimed at a counter that the seed missed. */
+/** One item in this many repeats an earlier seed of its layer, and targets a counter that the seed missed. */
 const targetedRunEvery = 3
 
-export function broadSearch({ layers, workload }: SeedSearch, aims: TargetedScenarios): Strategy {
+export function broadSearch(
+  { layers, workload }: SeedSearch,
+  targetedScenarios: TargetedScenarios,
+): Strategy {
   const turns = layers.map(({ name, base, stride }) => ({
     name,
     stride,
@@ -20,7 +23,7 @@ export function broadSearch({ layers, workload }: SeedSearch, aims: TargetedScen
     next: async () => {
       const turn = current()
       turn.count += 1
-      const scenario = turn.count % targetedRunEvery === 0 && aims.take(turn.name)
+      const scenario = turn.count % targetedRunEvery === 0 && targetedScenarios.take(turn.name)
       if (scenario) return { scenario }
       const seed = String(turn.seed)
       turn.seed += BigInt(turn.stride)

@@ -41,7 +41,10 @@ export interface TimedWork {
 
 export interface Options {
   readonly work: { readonly items: readonly BatchItem[] } | TimedWork
-  /** Set for a focused search. If it is empty, git names the files. */
+  /**
+   * The source files of a focused search. If the list is empty, the search uses the files that git reports as
+   * changed.
+   */
   readonly sources: readonly string[] | undefined
   /** The directory of a search that goes on after a violation. */
   readonly resultsDirectory: string | undefined

@@ -34,7 +34,7 @@ export function patchedSource({ name, file, find, replace }: SourcePatch): strin
 }
 
 /**
- * Without a bug, this builds the control.
+ * Builds the worker with the bug planted. Without a bug, builds the unchanged worker as a control.
  * @returns the program's path
  */
 export async function buildMutant(bug: Bug | undefined, directory: string, entry?: string): Promise<string> {

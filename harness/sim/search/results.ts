@@ -18,7 +18,8 @@ export function saveResult(files: Files, directory: string, name: string, tally:
 }
 
 /**
- * A search that repeats seeds of another one is left out, because the sum would count them twice.
+ * Adds up the results in the directory. A search that repeats seeds of another search is left out, because
+ * the sum would count those seeds twice.
  * @throws if a file is damaged
  */
 export function sumResults(files: Files, directory: string): { tally: SearchTally; notes: string } {

@@ -38,7 +38,7 @@ export async function shrinkScenario<S extends BaseScenario>(
     for (let next: S | undefined = smallest; next; next = await firstFailing(simplerThan(next), runsMax))
       smallest = next
   }
-  // Faults first, but with only part of the budget, so that the workload is always shrunk too.
+  // Shrink the faults first, but with only part of the budget, so that the workload is always shrunk too.
   await descend(withFewerFaults, layer.shrinkRunsMax * 0.6)
   await descend((each) => layer.simplerThan(each, failedAtMs), layer.shrinkRunsMax)
   await descend(withFewerFaults, layer.shrinkRunsMax)

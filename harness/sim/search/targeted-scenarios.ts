@@ -1,4 +1,7 @@
-/** Remembers the scenarios that came close to a coverage counter, so that a search can aim them at it. */
+/**
+ * Remembers the scenarios that came close to a coverage counter, so that a search can repeat them with that
+ * counter as their target.
+ */
 import type { SeedResult } from './batch.ts'
 import type { BaseScenario, Layer } from '../layers/layer.ts'
 import { isStuckCounter } from '../faults/races/target-state.ts'
@@ -6,7 +9,7 @@ import { isStuckCounter } from '../faults/races/target-state.ts'
 export class TargetedScenarios {
   /** By layer and counter. */
   readonly #scenarios = new Map<string, Map<string, BaseScenario>>()
-  /** By counter, how many runs of this process have reached it, and how many were aimed at it. */
+  /** By counter, how many runs of this process have reached it, and how many have targeted it. */
   readonly #runs = new Map<string, number>()
   readonly #attempts = new Map<string, number>()
 
@@ -15,7 +18,7 @@ export class TargetedScenarios {
     const news: Record<string, boolean> = {}
     for (const [counter, count] of counts) {
       const before = this.#runs.get(counter)
-      // An aimed run can evaluate counters that no seed does, so an unreached counter in it is not recorded.
+      // A targeted run can evaluate counters that no seed does, so do not report such a counter as unreached.
       if (before === undefined && count === 0 && 'aim' in scenario) continue
       if (before === undefined || (before === 0 && count > 0)) news[counter] = count > 0
       this.#runs.set(counter, (before ?? 0) + Number(count > 0))
@@ -24,16 +27,19 @@ export class TargetedScenarios {
     return news
   }
 
-  /** Returns whether the scenario can be aimed at the counter. If so, it replaces the one kept so far. */
+  /**
+   * Returns whether the scenario can target the counter. If so, it replaces the scenario kept for that
+   * counter.
+   */
   offer(
     layer: Layer,
     scenario: BaseScenario,
     counter: string,
     runs: number = this.#runs.get(counter) ?? 0,
   ): boolean {
-    const aimed = layer.aimAt?.(scenario, counter, runs)
-    if (aimed) this.#of(scenario.scope).set(counter, aimed)
-    return aimed !== undefined
+    const targeted = layer.withTargetState?.(scenario, counter, runs)
+    if (targeted) this.#of(scenario.scope).set(counter, targeted)
+    return targeted !== undefined
   }
 
   /** Removes and returns the next scenario. A counter that no run has reached gets the most attempts. */

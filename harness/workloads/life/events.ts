@@ -88,13 +88,15 @@ export function sampleEvents(
     eventsOf(first, mix === 'commands' ? shortMs : longMs),
     fc.array(overlapping, { maxLength: laterMax }),
   )
-  const aimedCuts = eventsOf([['power-cut', 1]], shortMs).map((cut): Fault[] => [{ ...cut, when: 'stored' }])
-  const aimed = [
+  const cutsAfterStoring = eventsOf([['power-cut', 1]], shortMs).map((cut): Fault[] => [
+    { ...cut, when: 'stored' },
+  ])
+  const scripted = [
     { weight: mix === 'commands' ? 1 : 0, arbitrary: forks },
-    { weight: mix === 'life' ? 4 : 0, arbitrary: aimedCuts },
+    { weight: mix === 'life' ? 4 : 0, arbitrary: cutsAfterStoring },
   ]
   return fc
-    .sample(fc.noBias(fc.oneof({ weight: 12, arbitrary: round }, ...aimed)), { seed, numRuns: rounds })
+    .sample(fc.noBias(fc.oneof({ weight: 12, arbitrary: round }, ...scripted)), { seed, numRuns: rounds })
     .flat(2)
 }
 

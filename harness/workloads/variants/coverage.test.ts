@@ -108,7 +108,7 @@ async function play() {
   const simulation = new Simulation(1n)
   const { world, outside } = simulation
   const objects = new ObjectLog(() => world.nowMs)
-  const timing = { startMs: 0, endMs: 0, usualLagMs: 0, recoveryMs: 0, strikes: () => [] }
+  const timing = { startMs: 0, endMs: 0, usualLagMs: 0, recoveryMs: 0, injections: () => [] }
   const faults = new RequestFaults(simulation, { ...timing, rates: noRequestFaults })
   const process = world.startProcess({ name: 'user', machine: world.machine('user') })
   const link = new ModelLink(simulation, faults, process, 'a1')

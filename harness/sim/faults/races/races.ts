@@ -11,8 +11,8 @@
  * A change by a user, or by the rival, can also be hidden from one component. On a real apiserver a write
  * waits between its checks and its commit, and its sender may be deposed meanwhile.
  *
- * The fault `stall` hides a few watches at a time, without a rival. Aimed at a live list, it hides only the
- * listed kind, and for longer than a guard waits.
+ * The fault `stall` hides a few watches at a time, without a rival. If the run's target state is a stuck
+ * watch before a live list, the fault hides only the listed kind, and for longer than a guard waits.
  *
  * Rare requests are preferred: the chance of a race falls with each request of the same *site*, which is its
  * author, verb and resource.
@@ -38,7 +38,10 @@ import { type RivalChange, Rival, type RivalOptions, type RaceSubject } from './
 
 const hiddenMs = [30, 30, 300, 300, 1500, 1500, 4000, 7000]
 const hiddenMsMax = Math.max(...hiddenMs)
-/** Some guards act only after a minute. Hiding a watch so long slows a run, so only aimed runs do it. */
+/**
+ * Some guards act only after a minute. Hiding a watch for so long slows a run, so only runs with a target
+ * state do it.
+ */
 const longHiddenMs = 100_000
 /** Long enough for a pod to start, and short enough for a run to try several sets of late watches. */
 const stallMs = 1500
@@ -59,7 +62,7 @@ const secondChanges: readonly (RivalChange | undefined)[] = [undefined, 'touch',
 
 const text = new TextDecoder()
 
-/** Runs `meanwhile`, and lets a request take effect afterwards. */
+/** Delays a request until `meanwhile` has finished, and then lets the request take effect. */
 type Hold = (meanwhile: () => Promise<unknown>) => Promise<unknown>
 
 type Request = Collection & Pick<ApiWrite, 'name'> & Partial<Pick<ApiWrite, 'body'>>
@@ -73,7 +76,7 @@ interface Sender {
 
 export interface RaceOptions extends RivalOptions {
   readonly faults: RequestFaults
-  readonly aim?: TargetState | undefined
+  readonly targetState?: TargetState | undefined
 }
 
 export class Races {
@@ -84,18 +87,21 @@ export class Races {
   readonly #requestCounts = new Map<string, number>()
   /** By kind, the roles that watch it. */
   readonly #watchers = new Map<string, Set<string>>()
-  /** By role and kind. */
+  /** By role and kind, the time until which the watch delivers nothing. */
   readonly #hiddenUntilMs = new Map<string, number>()
   #mayHide = true
   #targetCounter: string | undefined
-  /** What to do before the next commit of a key, by its prefix. Undefined without real apiservers. */
+  /**
+   * By key prefix, the work to do before the next transaction that writes such a key. Undefined in a layer
+   * without real apiservers.
+   */
   #beforeCommit: Map<string, () => Promise<unknown>> | undefined
 
   constructor(simulation: Simulation, options: RaceOptions) {
     this.#simulation = simulation
     this.#options = options
-    this.#targetCounter = options.aim?.counter
-    this.#random = simulation.world.random.fork(`races ${options.aim?.attempt ?? 0}`)
+    this.#targetCounter = options.targetState?.counter
+    this.#random = simulation.world.random.fork(`races ${options.targetState?.attempt ?? 0}`)
     this.#rival = new Rival(options, { random: this.#random, clock: simulation.outside.clock })
     options.objects.onChange(({ kind, causes }) => {
       if (causes[0]?.origin.author !== 'user' || !options.faults.occurs('race')) return
@@ -129,7 +135,7 @@ export class Races {
     this.#hiddenUntilMs.clear()
   }
 
-  /** From now on, the transactions of an apiserver's client can be held. */
+  /** Wraps an apiserver's store client, so that a race can delay a transaction just before it is sent. */
   holdCommits(store: StoreClient, process: SimProcess): void {
     const waiting = (this.#beforeCommit ??= new Map())
     const send = store.txn.bind(store)
@@ -153,9 +159,9 @@ export class Races {
     const isGone = this.#rival.canRestore(subjectOf(request))
     const hold: Hold = (meanwhile) => meanwhile().then(send)
     for (const change of this.#options.faults.isInPeriod ? this.#rival.upsets(subjectOf(request)) : []) {
-      const isAimed = this.#targetCounter === sitePrefixes[change] + site
-      sometimesAt(sitePrefixes[change] + site, isAimed)
-      if (isAimed) return this.#raceAtTarget(change, request, hold)
+      const isTarget = this.#targetCounter === sitePrefixes[change] + site
+      sometimesAt(sitePrefixes[change] + site, isTarget)
+      if (isTarget) return this.#raceAtTarget(change, request, hold)
     }
     const response =
       (isGone && this.#targetCounter === counter
@@ -196,8 +202,8 @@ export class Races {
   ): WatchStream<T> {
     const { storagePath } = kind
     this.#watchers.set(storagePath, (this.#watchers.get(storagePath) ?? new Set<string>()).add(role))
-    // Sometimes hide a new watch at once. The list before it can be of any age, so the caches of a new
-    // process need not agree.
+    // Sometimes hide a new watch at once. The list that precedes a watch can be of any age, so the caches of
+    // a new process need not agree with each other.
     if (this.#options.faults.occurs('race') && this.#random.int(10) === 0) this.#hide(role, kind)
     const leftMs = (): number => this.#hiddenLeftMs(role, kind)
     const read = async () => {
@@ -215,7 +221,7 @@ export class Races {
     return { ...stream, read }
   }
 
-  /** Undefined if this request has no race. */
+  /** Arranges a race around the request, and returns the response. Undefined if the request gets no race. */
   #race({ role, process }: Sender, site: string, request: Request, hold: Hold): Promise<unknown> | undefined {
     const { kind, namespace, body } = request
     // Spare kube-system. A delay there would cost a leader its Lease, which other faults already cover.
@@ -247,13 +253,16 @@ export class Races {
     this.#targetCounter = undefined
     const subject = subjectOf(request)
     return hold(() => this.#delaying(this.#rival.force(change, subject))).finally(() => {
-      // After the faults, delete the replacement. The users may have cleaned up already, and would leave it.
+      // After the faults, delete the replacement object. The users may have cleaned up already, and then
+      // nobody else would delete it.
       if (change === 'replace' && !this.#options.faults.isActive('race'))
         this.#simulation.background('races', this.#rival.apply('delete', subject))
     })
   }
 
-  /** Tells the invariants that a request has waited for `work`. */
+  /**
+   * Awaits `work`, and records the wait as a delay, so that the invariants excuse the request's staleness.
+   */
   async #delaying(work: Promise<void>): Promise<void> {
     const { nowMs } = this.#simulation.world
     await work
@@ -280,21 +289,23 @@ export class Races {
 
   /** A component does nothing if all of its watches are late, so each period delays only a few kinds. */
   #stall(role: string, kind: Kind): void {
-    const { faults, aim } = this.#options
+    const { faults, targetState } = this.#options
     if (!faults.isActive('stall')) return
-    if (aim && isStuckCounter(aim.counter)) {
-      if (aim.counter.endsWith(` ${kind.resource}`) && this.#random.int(3) === 0)
+    if (targetState && isStuckCounter(targetState.counter)) {
+      if (targetState.counter.endsWith(` ${kind.resource}`) && this.#random.int(3) === 0)
         this.#hideFor(role, kind, longHiddenMs)
       return
     }
     const { nowMs, random } = this.#simulation.world
     const period = Math.floor(nowMs / stallMs)
-    const percentile = random.fork(`${aim?.attempt ?? 0} ${period} ${role} ${kind.storagePath}`).int(100)
+    const percentile = random
+      .fork(`${targetState?.attempt ?? 0} ${period} ${role} ${kind.storagePath}`)
+      .int(100)
     if (faults.occurs('stall', percentile)) this.#hideFor(role, kind, (period + 1) * stallMs - nowMs)
   }
 
   #hide(role: string, kind: Kind): void {
-    const { attempt = 0 } = this.#options.aim ?? {}
+    const { attempt = 0 } = this.#options.targetState ?? {}
     // A component does nothing if all of its watches are that late, so each attempt delays only a few kinds.
     const isLong =
       attempt % 2 === 1 &&
@@ -335,7 +346,9 @@ export class Races {
     }
   }
 
-  /** If the process leads, resolves when another has taken its Lease. */
+  /**
+   * If the process holds a Lease, stops, kills or pauses it, and waits until another process has taken over.
+   */
   async #depose(name: string): Promise<void> {
     const { world, slots, roles } = this.#simulation
     const leaders = (): readonly string[] => roles.get('lease-holders')?.() ?? []
@@ -364,8 +377,9 @@ function siteOf(
 }
 
 /**
- * Whether a controller lists one namespace to check its cache. An informer's list has its component as the
- * author. The two controllers that list every kind are left out, because each kind would need an aimed run.
+ * Whether the request is a live list, in which a controller lists one namespace to check its cache. An
+ * informer's list has the component as its author, and does not count. The two controllers that list every
+ * kind are left out, because each kind would need a targeted run of its own.
  */
 function isLiveList({ author }: Sender, { namespace }: Collection): boolean {
   const listsAllKinds = [collector, 'namespace-controller'].map(accountOf).includes(author)

@@ -81,18 +81,24 @@ export class Rival {
     return !this.#objects.get(subject.kind, subject.key) && this.#isExpendable(subject)
   }
 
-  /** The changes that are possible now, and that a reader of the object must notice. */
+  /**
+   * The changes that the rival can make to the object now, and that a component reading the object must
+   * notice.
+   */
   upsets(subject: RaceSubject): readonly ('raise' | 'replace')[] {
     if (!this.#objects.get(subject.kind, subject.key) || !this.#isExpendable(subject)) return []
     return this.#numbersOf(subject).length > 0 ? ['raise', 'replace'] : ['replace']
   }
 
-  /** An object that the run depends on is only touched, whatever `change` is. */
+  /** Makes the change. If the run depends on the object, the change is replaced by a harmless `touch`. */
   apply(change: RivalChange, subject: RaceSubject): Promise<void> {
     return this.force(this.#isExpendable(subject) ? change : 'touch', subject)
   }
 
-  /** A request that fails ends the change, and is not an error. */
+  /**
+   * Makes the change even if the run depends on the object. A refused request ends the change without an
+   * error.
+   */
   async force(change: RivalChange, subject: RaceSubject): Promise<void> {
     const object = this.#objects.get(subject.kind, subject.key)
     if (!object && change !== 'replace') return
@@ -113,8 +119,9 @@ export class Rival {
       return client.delete(name, { propagationPolicy: pick(this.#random, this.#policies) })
     if (change === 'disown') return patch({ ownerReferences: null })
     if (change === 'copy') {
-      // The copy is an orphan that the owner could adopt. As in Kubernetes, a revision's would roll out.
-      // See "a copy of a revision rolls out" in `transcripts/exemptions.txt`.
+      // The copy is an orphan that the owner could adopt. Do not copy a ControllerRevision, because its copy
+      // would be rolled out, as in Kubernetes. See "a copy of a revision rolls out" in
+      // `transcripts/exemptions.txt`.
       if (subject.kind.kind === 'ControllerRevision') return undefined
       const { labels, annotations = {} } = original.metadata
       const own = { name: `copy-${this.#changeCount}`, annotations, ...(labels && { labels }) }
@@ -139,7 +146,7 @@ export class Rival {
     }
   }
 
-  /** The numbers at the top of the spec, if a user has created the object. */
+  /** The numeric top-level fields of the object's spec. Empty unless a user has created the object. */
   #numbersOf(subject: RaceSubject): readonly (readonly [field: string, value: number])[] {
     if (this.#creationOf(subject)?.origin.author !== 'user') return []
     const spec = valueAt(this.#objects.get(subject.kind, subject.key), ['spec']) ?? {}
@@ -159,8 +166,8 @@ export class Rival {
   }
 
   /**
-   * Whether the run can do without the object. It needs the cluster's own objects and those of a workload's
-   * setup, which nothing would create again.
+   * Whether the run can do without the object. The run needs the cluster's own objects and those of a
+   * workload's setup, because nothing would create them again.
    */
   #isExpendable(subject: RaceSubject): boolean {
     const write = this.#creationOf(subject)

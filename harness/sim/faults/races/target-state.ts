@@ -1,10 +1,16 @@
-/** The aim of a repeated scenario. `races.ts` explains sites. */
+/**
+ * The target state of a repeated scenario: the rare state that the repetition tries to reach. A run with a
+ * target state is a *targeted run*. `races.ts` explains sites.
+ */
 
 /** What a repeated scenario does differently. */
 export interface TargetState {
-  /** If this counter belongs to a site, the first request that can reach the counter gets the race for it. */
+  /**
+   * The coverage counter to reach. If it belongs to a site, the first request that can reach the counter gets
+   * the race that the counter needs.
+   */
   readonly counter: string
-  /** Selects other random races. */
+  /** Seeds the random races, so that each attempt gets different ones. */
   readonly attempt: number
 }
 
@@ -14,13 +20,16 @@ export const sitePrefixes: Readonly<Record<'return' | 'raise' | 'replace' | 'wri
   replace: 'an object is replaced just before ',
   write: 'a precondition stops ',
 }
-/** A rare state need not do harm when it is reached, so the search aims at it until this many runs have. */
+/**
+ * A rare state does not expose a bug every time, so the search targets it until this many runs have reached
+ * it.
+ */
 const reachedEnough = 3
 
 /**
- * The aim of the next repetition, or undefined to give up. For a site's counter, the run must stay the same
- * up to the request (attempt 0). For any other counter, it needs other races. `runs` is the number of runs
- * that have reached the counter.
+ * The target state of the next repetition, or undefined to give up. To reach a site's counter, the run must
+ * stay the same up to the request (attempt 0). To reach any other counter, the run needs different races.
+ * `runs` is the number of runs that have reached the counter.
  */
 export function nextTargetState(
   last: TargetState | undefined,
@@ -35,7 +44,7 @@ export function nextTargetState(
   return !last || last.counter === counter ? { counter, attempt: (last?.attempt ?? 0) + 1 } : undefined
 }
 
-/** As the `counter` of an aim, this text gives the requests of the site many more races. */
+/** A value for `TargetState.counter` that gives the requests of the site many more races. */
 export function racesAt(site: string): string {
   return `races at ${site}`
 }

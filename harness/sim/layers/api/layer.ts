@@ -133,7 +133,7 @@ async function run(scenario: ApiScenario, options: LayerRunOptions): Promise<Sim
   await simulation.run(play(), options)
   return simulation.resultOf(scenario, {
     subject: 'two apiservers on a model store',
-    strikes: nemesis.injections,
+    injections: nemesis.injections,
     ignored: { aim: scenario.aim, 'rates.race': rates.race, 'rates.stall': rates.stall },
   })
 }
@@ -161,7 +161,7 @@ export function assemble(
     endMs,
     usualLagMs: 100,
     recoveryMs: 1000,
-    strikes: () => nemesis.injections,
+    injections: () => nemesis.injections,
   })
   const limits = apiserverLimits({ ...defaultScenarioSettings(limitChoices), ...options })
   const watchGates: ReadonlyMap<string, ApiserverGate> = addApiservers(simulation, (process, gate) => ({
@@ -198,7 +198,10 @@ export function bootstrapChanges(): Promise<ModelStore['changes']> {
   return bootstrapped
 }
 
-/** Checks that a quiet watch gets bookmarks. Without them, it would fall out of the window and list again. */
+/**
+ * Checks that a quiet watch gets bookmarks. Without bookmarks, its revision would fall out of the apiserver's
+ * event window, and its client would have to list again.
+ */
 async function awaitBookmark(
   simulation: Simulation,
   api: ComponentClient,

@@ -5,7 +5,7 @@ import { pageLimit } from '../../../../lib/client/index.ts'
 import type { ApiBackend } from '../../../../lib/client/model/api-backend.ts'
 
 export const limitChoices = {
-  /** The changes that a watch can resume from. */
+  /** The number of recent changes that the apiserver keeps, so that a watch can resume from them. */
   windowEvents: [20_000, 1, 3, 8],
   watcherEvents: [4096, 1, 3],
   storePage: [500, 1, 2],

@@ -17,7 +17,7 @@ function openModel() {
   const simulation = new Simulation(1n)
   const { world } = simulation
   const process = world.startProcess({ name: 'a1', machine: world.machine('a1') })
-  const timing = { startMs: 0, endMs: 0, usualLagMs: 0, recoveryMs: 0, strikes: () => [] }
+  const timing = { startMs: 0, endMs: 0, usualLagMs: 0, recoveryMs: 0, injections: () => [] }
   const link = new ModelLink(
     simulation,
     new RequestFaults(simulation, { ...timing, rates: noRequestFaults }),

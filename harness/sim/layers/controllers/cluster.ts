@@ -58,7 +58,7 @@ export interface ControllersClusterOptions {
     adjust: (backend: ApiBackend) => ApiBackend,
   ) => ComponentClient
   readonly faults: RequestFaults
-  readonly aim?: RaceOptions['aim']
+  readonly targetState?: RaceOptions['targetState']
   readonly terminateMs: number
   /** Enabled whatever the actions are. */
   readonly controllers?: readonly string[]
@@ -85,7 +85,7 @@ export class ControllersCluster {
       objects,
       faults,
       api: defined(clients.at(-1), 'a client'),
-      aim: options.aim,
+      targetState: options.targetState,
       hasCollector: controllers.includes(collector),
     })
     const hasPolicies = workloadsOf(actions).includes(networkPoliciesWorkload)
@@ -129,13 +129,13 @@ export class ControllersCluster {
     let next = changes.length
     let count = 0
     this.#options.objects.onChange((change) => {
-      // Count significant changes only in a long log. Judging one is costly, and most runs stay far below the
-      // limit.
+      // Count significant changes only once the log is long. `isSignificant` is costly, and most runs stay
+      // far below the limit.
       if (changes.length <= changesMax / 2) return
       count += changes.slice(next).filter(isSignificant).length
       next = changes.length
-      // Release the hidden watches before blaming anyone. A controller that has not seen an owner's deletion
-      // rightly keeps replacing what the collector deletes.
+      // Release the hidden watches before reporting a violation. A controller that has not seen an owner's
+      // deletion is right to keep replacing the objects that the garbage collector deletes.
       if (count > changesMax / 2) this.races.releaseWatches()
       if (count > changesMax)
         this.#simulation.violate(
@@ -147,7 +147,7 @@ export class ControllersCluster {
 
   /**
    * Waits for convergence, and then restarts every component. A restarted component examines all objects, so
-   * if it changes any, its predecessor had overlooked something.
+   * if it changes any of them, the process before the restart had overlooked some work.
    */
   async settle(): Promise<void> {
     const simulation = this.#simulation
@@ -172,11 +172,11 @@ export class ControllersCluster {
         `after convergence and a restart, ${author} changed ${change.kind.kind} ${change.key}: ${describeDifference(change.before, change.after)}`,
       )
     })
-    // Any write now shows that a controller has not noticed that it is done, even one that fails or changes
-    // nothing.
+    // From now on, any write is a violation, even one that fails or changes nothing. It shows that a
+    // controller has not noticed that its work is done.
     this.leaseHolders.onWrite = (lease, request) => {
-      // A controller may try to create a pod under a quota, because only the apiserver knows whether that is
-      // allowed.
+      // Allow attempts to create a pod in a namespace with a quota, because only the apiserver knows whether
+      // the quota admits the pod.
       const isLimited = objects
         .list(resourceQuotas)
         .some(({ metadata }) => request.endsWith(`/${metadata.namespace}/pods`))
@@ -197,7 +197,10 @@ export class ControllersCluster {
     await simulation.sleep(quietMs)
   }
 
-  /** Adds a component. It may fail to start, as when the API is unavailable, but not once it serves. */
+  /**
+   * Adds a component. Its start may fail, as when the API is unavailable, but a failure after the start is a
+   * violation.
+   */
   #add(
     name: string,
     role: string,

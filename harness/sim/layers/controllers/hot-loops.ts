@@ -1,4 +1,7 @@
-/** Finds a write that is repeated without a pause. If it changes nothing, no invariant sees it. */
+/**
+ * Detects a component that repeats a write without a pause. No invariant would notice such a loop if the
+ * write changes nothing.
+ */
 import { objectKey } from '../../../../lib/client/index.ts'
 import type { ApiBackend } from '../../../../lib/client/model/api-backend.ts'
 import type { Simulation } from '../../run/simulation.ts'

@@ -87,11 +87,11 @@ export const controllersLayer: Layer<ControllersScenario> = {
   workloads: modelWorkloads.map(({ name }) => name),
   run,
   shrinkRunsMax: 150,
-  aimAt: (scenario, counter, runs) => {
-    const aim = nextTargetState(scenario.aim, counter, runs)
+  withTargetState: (scenario, counter, runs) => {
+    const next = nextTargetState(scenario.aim, counter, runs)
     const hasRaces = counter.startsWith(racesAt('')) || BigInt(scenario.seed) % 2n === 0n
     const rates = hasRaces && !isStuckCounter(counter) ? { ...scenario.rates, race: 100 } : onlyStalls
-    return aim && { ...scenario, aim, ...(aim.attempt > 0 && { rates }) }
+    return next && { ...scenario, aim: next, ...(next.attempt > 0 && { rates }) }
   },
 }
 
@@ -134,9 +134,9 @@ function scenarioOf(seed: bigint, workload?: string): ControllersScenario {
 }
 
 /**
- * Sometimes aims a run at a watch that is stuck for longer than usual stalls. The pod collector acts only on
- * a Node that its cache has lacked for 40 s, and the node controller on a Lease that has not changed for 50
- * s.
+ * Sometimes gives a run the target state of a watch that is stuck for longer than usual stalls. The pod
+ * collector acts only on a Node that its cache has lacked for 40 s, and the node controller only on a Lease
+ * that has not changed for 50 s.
  */
 function stuckWatchOf(random: Random, workloads: readonly string[]): Partial<ControllersScenario> {
   const sites = ['pod-garbage-collector get nodes', 'node-controller get leases']
@@ -198,8 +198,8 @@ function outageOf(random: Random, workloads: readonly string[]): Schedule {
 }
 
 /**
- * Sometimes kills a component at the first write after the full minute. All writes for a CronJob follow that
- * instant, which a fault at a random time rarely hits.
+ * Sometimes kills a component at the first write after the full minute. All writes for a CronJob come just
+ * after the full minute, and a fault at a random time would rarely interrupt them.
  */
 function cronCrashOf(random: Random, workloads: readonly string[]): Schedule {
   if (!workloads.includes('cronjobs') || random.int(2) > 0) return []
@@ -207,8 +207,9 @@ function cronCrashOf(random: Random, workloads: readonly string[]): Schedule {
 }
 
 /**
- * Stops the leaders twice, because a garbage collector lacks a custom kind only just after it has become the
- * leader. The second hand-over follows the faults of requests, when no stale cache can excuse a wrong write.
+ * Stops the leaders twice, because a garbage collector is unaware of a custom kind only just after it has
+ * become the leader. The second hand-over comes after the request faults have ended, when no stale cache can
+ * excuse a wrong write.
  */
 function handOversOf(workloads: readonly string[]): Schedule {
   if (!workloads.includes('custom-owners')) return []
@@ -235,7 +236,7 @@ async function run(
     endMs: Math.min(faultsEndMs, 12_000),
     usualLagMs: 100,
     recoveryMs: 16_000,
-    strikes: () => nemesis.injections,
+    injections: () => nemesis.injections,
   }
   const faults = new RequestFaults(simulation, { ...timing, rates })
   const backendOf = (process: SimProcess, given: RequestFaults): ApiBackend =>
@@ -247,7 +248,7 @@ async function run(
     actions,
     userClients: [clientOfBackend(reliable, () => ({ author: 'user', process: user.name }), emptyClient)],
     faults,
-    aim: scenario.aim,
+    targetState: scenario.aim,
     terminateMs: settings.terminateMs,
     connect: (process, _client, originOf, adjust) => {
       const limited = withClientLimits(backendOf(process, faults), settings)
@@ -287,6 +288,6 @@ async function run(
   await simulation.run(play(), options)
   return simulation.resultOf(scenario, {
     subject: 'controllers, schedulers and kubelets on a model API',
-    strikes: nemesis.injections,
+    injections: nemesis.injections,
   })
 }

@@ -28,7 +28,9 @@ import { type ModelLink, Notifier } from '../../run/model-link.ts'
 const timeoutMsDefault = 10_000
 /** The longest backoff of a reflector. */
 const reconnectMs = 6000
-/** The time of discovery: longer than a few other requests, but well within the lag allowed to any cache. */
+/**
+ * How long discovery takes: longer than a few other requests, but well within the lag allowed to any cache.
+ */
 const discoveryMs = 20
 
 const lost = (): NetworkError =>
@@ -45,7 +47,7 @@ function refuseSometimes(faults: ModelLink['faults']): void {
   ])
 }
 
-/** Discovery takes time, in which a controller can act on the kinds that it already knows. */
+/** Delays discovery, so that a controller can meanwhile act on the kinds that it already knows. */
 export function delayingDiscovery(client: ComponentClient, clock: Clock): ComponentClient {
   return {
     ...client,
@@ -109,8 +111,8 @@ export function modelBackend(
       call(write.options, () => {
         refuseSometimes(faults)
         const response = isLogged(write.kind) || write.kind.isAction ? api.write(write) : write.body
-        // As if the apiserver had lost the store's response, and could not find out in time what became of
-        // the write.
+        // Simulate an apiserver that has lost the store's response, and could not find out in time whether
+        // the write took effect.
         if (faults.occurs('lose')) throw timeout('the outcome of the write is unknown')
         return response
       }),

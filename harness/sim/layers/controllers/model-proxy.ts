@@ -41,8 +41,8 @@ export class ModelProxy {
   }
 
   /**
-   * Checks that a container starts only after the rules of each policy that is older than its pod. No stale
-   * cache excuses an earlier start.
+   * Checks that a container starts only after every NetworkPolicy that is older than its pod is enforced. No
+   * stale cache excuses an earlier start.
    */
   startProblem({ podNamespace, podName, podUid }: ContainerOwner): UnmetCondition {
     const key = objectKey(podNamespace, podName)

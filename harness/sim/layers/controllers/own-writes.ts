@@ -1,4 +1,7 @@
-/** Checks that no write of a kubelet must conflict with its own earlier ones, whose results it knows. */
+/**
+ * Checks that a kubelet never updates a pod from an older version than it has itself written. Such an update
+ * is certain to conflict.
+ */
 import { valueAt } from '../../../../lib/api/meta/json.ts'
 import type { ApiBackend } from '../../../../lib/client/model/api-backend.ts'
 import type { Simulation } from '../../run/simulation.ts'

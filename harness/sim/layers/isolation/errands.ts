@@ -16,7 +16,8 @@ import { sampleTemplateOf } from '../../../workloads/manifests.ts'
 export type IsDone = () => Promise<boolean>
 
 /**
- * Begins the action in an empty namespace. `settle` waits until the controllers have seen the earlier steps.
+ * Begins the action in an empty namespace. The action can call `settle` to wait until the controllers have
+ * seen its earlier steps.
  */
 type Errand = (api: ComponentClient, namespace: string, settle: () => Promise<void>) => Promise<IsDone>
 
@@ -91,7 +92,7 @@ export async function createQuota(
     .create({ apiVersion: 'v1', kind: 'ResourceQuota', metadata: { name: 'quota' }, spec: { hard } })
 }
 
-/** NaN while the usage is unknown. */
+/** The usage of the resource `name` in the status of the namespace's quota. NaN while the status has none. */
 export async function reportedUsageOf(
   api: ComponentClient,
   namespace: string,

@@ -45,7 +45,10 @@ import { witnessController, witnessName } from './witness.ts'
 interface IsolationScenario extends BaseScenario {
   readonly trouble: Trouble
   readonly brokenKind: (typeof brokenKinds)[number]
-  /** The controller-manager restarts when the trouble has begun, and so meets it with empty caches. */
+  /**
+   * Whether the controller-manager restarts after the trouble has begun, and so starts with empty caches
+   * during it.
+   */
   readonly restarts: boolean
   /** The pause between the writes in a namespace that is never quiet. */
   readonly churnMs: (typeof churnsMs)[number]
@@ -54,13 +57,19 @@ interface IsolationScenario extends BaseScenario {
 const brokenKinds = ['boats', 'podtemplates'] as const
 const churnsMs = [400, 3000, 10_000] as const
 const usualMs = 2000
-/** The bounds of the work that needs a broken kind, until the controllers have given up on that kind. */
+/**
+ * The time limits of the actions that need a broken kind. They apply until the controllers have given up on
+ * that kind.
+ */
 const firstBoundsMs: Partial<Record<ErrandName, number>> = {
   foreground: 35_000,
   orphan: 5000,
   refund: 15_000,
 }
-/** Further workers replace those whose requests hang. */
+/**
+ * The time limit of scaling while admission hangs. The controller first has to replace the workers whose
+ * requests hang.
+ */
 const hungAdmissionMs = 5000
 const recountMs = 150_000
 const unrelatedCount = 12
@@ -110,7 +119,7 @@ async function run(
   const store = new ModelStore()
   store.load(await bootstrapChanges())
   const simulation = new Simulation(BigInt(scenario.seed))
-  const timing = { startMs: 0, endMs: 0, usualLagMs: 0, recoveryMs: 0, strikes: () => [] }
+  const timing = { startMs: 0, endMs: 0, usualLagMs: 0, recoveryMs: 0, injections: () => [] }
   const faults = new RequestFaults(simulation, { ...timing, rates: noRequestFaults })
   addApiservers(simulation, (process, gate) => {
     const link = new ModelLink(simulation, faults, process, 'm1')
@@ -186,7 +195,8 @@ class TroubledCluster {
   async #require(name: ErrandName, isEarly: boolean): Promise<void> {
     const { trouble, brokenKind } = this.#scenario
     const isKindBroken = kindTroubles.some((each) => each === trouble)
-    // Orphaning waits for as long as a built-in kind cannot be read, because a dependent would be lost.
+    // Skip orphaning while a built-in kind cannot be read. The garbage collector must wait, because it could
+    // overlook a dependent of that kind.
     if (name === 'orphan' && isKindBroken && brokenKind !== 'boats') return
     let boundMs = usualMs
     if (isKindBroken && isEarly) boundMs = firstBoundsMs[name] ?? usualMs

@@ -1,4 +1,7 @@
-/** What can be wrong with one kind, one object or one namespace, as the controller-manager meets it. */
+/**
+ * The troubles of the `isolation` layer: lasting failures of one kind, one object or one namespace, injected
+ * into the controller-manager's requests.
+ */
 import type { Resource } from '../../../../lib/api/kind.ts'
 import { trusted } from '../../../../lib/api/meta/json.ts'
 import { forbidden, internalError, timeout } from '../../../../lib/api/meta/status.ts'
@@ -22,7 +25,10 @@ export type Trouble = (typeof troubles)[number]
 
 /** The namespace in which admission hangs, and in which other users delete in the foreground. */
 export const troubledNamespace = 'troubled'
-/** A watch outlives the version that it was opened in, so those of the broken kind end early. */
+/**
+ * The timeout of the broken kind's watches. It is short, because an open watch keeps working after its API
+ * version is no longer served.
+ */
 const timeoutSeconds = 20
 const writeMethods = new Set(['update', 'updateStatus', 'patch', 'delete'])
 
@@ -98,7 +104,10 @@ export class TroubledApi {
     throw timeout('the webhook did not answer')
   }
 
-  /** A watch of the broken kind stays open, and delivers nothing. */
+  /**
+   * Wraps a watch of the broken kind. During one of the `kindTroubles`, the watch stays open and delivers
+   * nothing.
+   */
   #silenced(stream: WatchStream<unknown>): WatchStream<unknown> {
     const ended = deferred<undefined>()
     return {

@@ -1,6 +1,7 @@
 /**
- * A controller that shows a lost wake-up. The real controllers hide one, because their own writes queue them
- * again. This one writes nothing, and a Secret appears while its snapshot is in use.
+ * A controller that exposes a lost wake-up. The real controllers would mask one, because their own writes put
+ * their keys in the queue again. This controller makes no such write, and a user creates a Secret while the
+ * controller's snapshot of the cache is in use.
  */
 import type { ControllerDefinition } from '../../../../controllers/framework/controller.ts'
 import { namespaces } from '../../../../lib/api/core/namespace.ts'

@@ -159,7 +159,7 @@ export class SimContainers {
   }
 }
 
-/** For programs that ignore a full or read-only disk. */
+/** Runs `write` and ignores a file error, as some programs ignore a full or read-only disk. */
 function unlessRefused(write: () => void): void {
   try {
     write()

@@ -21,7 +21,10 @@ export class SimKernel implements Kernel {
   readonly #host: () => Host
   readonly #random: Random
   readonly #owner = { name: 'kernel', isAlive: true, isPaused: false }
-  /** Owns the timers of programs, which go on if their caller is killed. */
+  /**
+   * The process that owns the timers of helper programs, because a program keeps running if its caller is
+   * killed.
+   */
   #init: SimHostProcess | undefined
 
   constructor(world: SimWorld, name: string, host: () => Host) {
@@ -88,7 +91,7 @@ export class SimKernel implements Kernel {
     return run()
   }
 
-  /** For `createLinuxNodeHost`. */
+  /** The kernel interface that `createLinuxNodeHost` needs. */
   linuxFor({ platform }: SimHostProcess): LinuxKernel {
     const { files } = platform
     const { faults } = this.#host().machine.disk

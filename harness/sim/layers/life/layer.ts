@@ -24,7 +24,7 @@ const layouts = ['--members 3', '--members 3', '--machines 3', '--machines 3', '
 const atOnce = { target: 'machine', atMs: 0, durationMs: 0 }
 
 interface LifeScenario extends BaseScenario {
-  /** The local machines of a cluster with pods. Without this, it has one node. */
+  /** The number of local machines in a cluster with pods. By default, the cluster has one node. */
   readonly machines?: number
 }
 
@@ -62,7 +62,7 @@ export function lifeLayer(scope: Mix): Layer {
       await simulation.run(living, options)
       return simulation.resultOf(scenario, {
         subject: 'the life of a cluster',
-        strikes: site.life.injections,
+        injections: site.life.injections,
       })
     },
     simplerThan: () => [],

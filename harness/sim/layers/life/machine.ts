@@ -191,7 +191,7 @@ export class SimLifeMachine implements LifeMachine {
     const putBack = await this.copy(directory)
     await this.remove(directory)
     this.platform.files.makeDirectory(directory)
-    // Sync, so that a power cut does not bring the absent directory back.
+    // Sync, so that a power cut does not undo the removal of the directory's contents.
     this.host.machine.disk.syncAll()
     return () => putBack(directory)
   }
@@ -219,7 +219,7 @@ export class SimLifeMachine implements LifeMachine {
     return outcome
   }
 
-  /** The faults of the cluster's disk do not apply to `write`. */
+  /** Runs `write` with the disk's faults lifted, as if it wrote to a separate, healthy system disk. */
   #onSystemDisk<T>(write: () => T): T {
     const { faults } = this.host.machine.disk
     const before = { ...faults }

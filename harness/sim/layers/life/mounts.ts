@@ -7,7 +7,7 @@ import type { SimMachine } from '../../../../lib/platform/sim/index.ts'
 export interface SimMount {
   /** A tmpfs covers its mount point with a directory in memory. */
   readonly type: 'tmpfs' | 'overlay' | 'nsfs'
-  /** Of an overlay: its directories, the top one first. */
+  /** For an overlay: its layer directories, the top one first. */
   readonly layers?: readonly string[]
 }
 
@@ -17,7 +17,7 @@ export class Mounts {
   readonly table = new Map<string, SimMount>()
   /** A directory whose own file system refuses changes until the next boot. */
   readOnly: string | undefined
-  /** A second disk, which every boot wipes. */
+  /** Holds the in-memory file systems. It is a second simulated disk, which every boot wipes. */
   readonly #memory: SimMachine
 
   constructor(memory: SimMachine) {
@@ -40,7 +40,7 @@ export class Mounts {
     this.table.delete(path)
   }
 
-  /** `disk`, with the mounted file systems on top. */
+  /** The files as a process sees them: `disk`, with the mounted file systems on top. */
   view(disk: Files, owner: EventOwner): Files {
     const memory = this.#memory.files.view(owner)
     const at = (path: string): Files => (this.#isInMemory(path) ? memory : disk)

@@ -1,6 +1,7 @@
 /**
- * The event `operation`: something that a user does or suffers, usually with a fault at one of its steps. The
- * operator, a simulated administrator, follows the printed advice for a while, during that fault.
+ * The event `operation`: an administrative task or a loss, such as an upgrade or a lost machine, usually with
+ * a fault at one of its steps. While the fault is active, the operator, a simulated administrator, follows
+ * the printed advice for a while.
  */
 import type { MachineRole } from '../../../../cluster/definition/cluster-file.ts'
 import { bundleEntriesOf } from '../../../../cluster/state/pki/rotation-file.ts'
@@ -31,7 +32,10 @@ const stepCounts: Partial<Record<Kind, number>> = {
   'change address': 2,
   rotate: 45,
 }
-/** These operations get a fixed kind of fault. Chance would pair them less than once in fifty seeds. */
+/**
+ * These operations always get the same kind of fault. A random choice would produce the combination less than
+ * once in fifty seeds.
+ */
 const faultKinds: Partial<Record<Kind, FaultKind>> = {
   'kill recovery': 'kill',
   'kill upgrade': 'kill',
@@ -135,7 +139,10 @@ export class Operations {
     }
   }
 
-  /** Runs a command of the user's own, and follows the advice if it fails by a fault. */
+  /**
+   * Runs a command that the user chose. If the command fails during a fault, follows the advice that it
+   * printed.
+   */
   async #run(machine: SimLifeMachine, ...args: readonly string[]): Promise<CommandReply> {
     const outcome = await this.#operator.run(machine.address, args)
     if (!outcome.isOk && this.#site.fault?.isActive)
@@ -162,7 +169,9 @@ export class Operations {
     await this.#run(this.#site.addMachine(), ...printed.split(' ').slice(1))
   }
 
-  /** The user repeats the command until it has succeeded, and no machine then has or trusts an old key. */
+  /**
+   * Rotates keys, and repeats the command if it fails. Afterwards, no machine may have or trust an old key.
+   */
   async #rotate(machine: SimLifeMachine, key: readonly string[]): Promise<void> {
     const site = this.#site
     const keysOf = (one: SimLifeMachine): readonly string[] => {
@@ -174,8 +183,8 @@ export class Operations {
     }
     const present = () => this.#observer.enrolled.flatMap(keysOf)
     const old = new Set(present())
-    // Forget the backup. To restore one from before the rotation, every other machine would have to join
-    // again.
+    // Forget the backup. After a restore of a backup from before the rotation, every other machine would have
+    // to join again.
     this.#operator.backup = undefined
     if (!(await this.#run(machine, 'rotate', ...key)).isOk) {
       site.fault = undefined
@@ -186,7 +195,10 @@ export class Operations {
     if (kept.length > 0) site.simulation.violate('rotation', `old keys are left: ${kept.join(', ')}`)
   }
 
-  /** Destroys machines or members' directories, and leaves the rest to the advice. */
+  /**
+   * Destroys machines or members' directories. The operator must then recover by following the printed
+   * advice.
+   */
   async #lose(random: Random, isMajority: boolean): Promise<void> {
     const site = this.#site
     const members = this.#members()

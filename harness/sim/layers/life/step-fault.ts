@@ -21,7 +21,7 @@ const faults = [
 ] as const satisfies readonly UntimedFault[]
 
 export class StepFault {
-  /** The machine of each step before the fault. */
+  /** For each step that began before the fault, the machine that performed it. */
   readonly steps: SimLifeMachine[] = []
   isActive = false
   readonly #life: Life<SimLifeMachine>
@@ -52,7 +52,10 @@ export class StepFault {
     if (this.#victim === process && --this.#changesLeft === 0) this.#inject(process, machine)
   }
 
-  /** Injects the fault at this instant: a simulated machine applies it before `suffer` first waits. */
+  /**
+   * Injects the fault synchronously. The calls of `suffer` are not awaited, but a simulated machine applies
+   * the fault before the first `await` in `suffer`.
+   */
   #inject({ pid }: SimHostProcess, machine: SimLifeMachine): void {
     if (this.isActive || !this.#isArmed) return
     const fault = this.#fault

@@ -46,7 +46,7 @@ class MachinePlayer implements ActionPlayer<ActionKind> {
   readonly #log: CommandLog
   readonly #replicas: readonly [MachineReplica, MachineReplica]
   #transfer: SnapshotTransfer | undefined
-  /** Until when each replica's disk is or was full. */
+  /** For each replica, the time at which its disk stops or stopped being full. */
   readonly #fullUntilMs = new Map<MachineReplica, number>()
 
   constructor(simulation: Simulation) {

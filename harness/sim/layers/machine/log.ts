@@ -70,7 +70,8 @@ export class CommandLog {
 
   append(kind: CommandKind, random: Random): LoggedEntry {
     const { model } = this
-    // The clock is aimed at the instant at which a lease expires. It may also be behind, as after a failover.
+    // Often move the clock close to the instant at which a lease expires. The clock may also be behind, as
+    // after a failover.
     const expiries = [...model.state.leases.values()].map(({ expiresAtMs }) => near(random, expiresAtMs))
     const laterMs = Math.max(0, model.state.clockMs + random.int(40) - 10)
     const leaseClockMs = kind === 'lease' ? pick(random, [laterMs, laterMs, ...expiries]) : laterMs

@@ -237,7 +237,10 @@ export class MachineReplica {
     for (const watcher of watchers) watcher.checkCaughtUp()
   }
 
-  /** Call when the collector is idle. Only what a read or watch can still reach may be stored. */
+  /**
+   * Checks that the store keeps only the records that a read or watch can still reach. Call this when the
+   * collector is idle.
+   */
   checkCollected(): void {
     const { model } = this.#parts.log
     const { revision, compactRevision } = this.#expected

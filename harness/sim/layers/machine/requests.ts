@@ -1,5 +1,6 @@
 /**
- * Generates key-value requests with every option. Values are aimed at the boundaries of the current state.
+ * Generates key-value requests with every option. The values are chosen close to the boundaries of the
+ * current state.
  */
 import { pick, type Random } from '../../../../lib/platform/random.ts'
 import type {

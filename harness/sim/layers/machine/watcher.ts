@@ -115,8 +115,9 @@ export class CheckedWatcher {
   }
 
   /**
-   * The events that the watcher must get next. When they are read from history, those of the compact revision
-   * lack their previous values, and the backend has only the last change of each key at that revision.
+   * The events that the watcher must get next. When they are read from history, the events of the compact
+   * revision lack their previous values, and the backend has only the last change of each key at that
+   * revision.
    */
   #expectedUpTo(last: number, compactRevision: number = 0, source: Source = 'memory'): readonly KeyEvent[] {
     const { wantsPrevious, noPut, noDelete } = this.#watcher.options

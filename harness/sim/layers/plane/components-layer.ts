@@ -1,7 +1,7 @@
 /**
- * Every Kubernetes component on a model store that has already been bootstrapped. A seed is a few seconds of
- * races, without the faults of the store and the network, from which a cluster takes half a minute to
- * recover.
+ * Every Kubernetes component on a model store that has already been bootstrapped. A seed runs a few seconds
+ * of races. The layer injects no faults of the store or the network, because a cluster takes half a minute to
+ * recover from those.
  */
 import type { Nemesis } from '../../../../lib/faults/nemesis.ts'
 import { pick, seededRandom } from '../../../../lib/platform/random.ts'
@@ -30,10 +30,11 @@ export const componentsLayer: Layer<ComponentsScenario> = {
   scenarioOf,
   run,
   shrinkRunsMax: 80,
-  // This layer aims only at one request of a run. Other random races are cheaper in the `controllers` layer.
-  aimAt: (scenario, counter, runs) => {
-    const aim = nextTargetState(scenario.aim, counter, runs)
-    return aim?.attempt === 0 ? { ...scenario, aim } : undefined
+  // This layer targets only single requests (attempt 0). Repeating a scenario with other random races is
+  // cheaper in the `controllers` layer.
+  withTargetState: (scenario, counter, runs) => {
+    const next = nextTargetState(scenario.aim, counter, runs)
+    return next?.attempt === 0 ? { ...scenario, aim: next } : undefined
   },
 }
 
@@ -58,8 +59,8 @@ async function run(
   const { rates, faultsEndMs } = scenario
   const initial = await bootstrapChanges()
   const simulation = new Simulation(BigInt(scenario.seed), faultsEndMs)
-  const strikes = () => nemesis.injections
-  const timing = { startMs, endMs: faultsEndMs, usualLagMs: 200, recoveryMs: 30_000, strikes }
+  const injections = () => nemesis.injections
+  const timing = { startMs, endMs: faultsEndMs, usualLagMs: 200, recoveryMs: 30_000, injections }
   const faults = new RequestFaults(simulation, { ...timing, rates })
   const model = new ModelStore()
   const store: PlaneStore = {
@@ -76,5 +77,8 @@ async function run(
     await plane.settle()
   }
   await simulation.run(play(), options)
-  return simulation.resultOf(scenario, { subject: 'all components on a model store', strikes: strikes() })
+  return simulation.resultOf(scenario, {
+    subject: 'all components on a model store',
+    injections: injections(),
+  })
 }

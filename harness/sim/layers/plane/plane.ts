@@ -1,6 +1,6 @@
 /**
- * The whole control plane on a simulated store. It has the users, invariants and audit of the two layers that
- * it combines, and also audits the requests of every component.
+ * The whole control plane on a simulated store. It has the users, invariants and audit of the layers `api`
+ * and `controllers`, and also audits the requests of every component.
  */
 import type { ApiBackend } from '../../../../lib/client/model/api-backend.ts'
 import { ObjectLog } from '../../../../lib/client/model/object-log.ts'
@@ -35,7 +35,10 @@ const choices = {
   storePage: [500, 20],
 } as const
 
-/** A scenario that lists no actions, such as one that an earlier release saved, gets those of its seed. */
+/**
+ * The scenario's actions. If it lists none, as in a scenario that an earlier release saved, they are
+ * generated from its seed.
+ */
 export function actionsOf(scenario: SimScenario): readonly UserAction[] {
   const { seed, settings } = scenario
   if (scenario.scope === 'plane' && scenario.actions) return scenario.actions
@@ -49,10 +52,10 @@ export function actionsOf(scenario: SimScenario): readonly UserAction[] {
 }
 
 /**
- * Tells the invariants that a cache may be late whenever its watch breaks. With a small queue, the apiserver
- * ends a watch at every burst of events, and the cache falls behind while that repeats. With the default
- * queue, a watch that ends excuses nothing. Leases are left out: their renewals never stop, and no invariant
- * needs them promptly.
+ * Tells the invariants that a cache may be late whenever its watch breaks. With a small event queue, the
+ * apiserver ends a watch at every burst of events, and the cache falls behind while the bursts continue. With
+ * the default queue, a watch that ends excuses nothing. Leases are left out, because their renewals never
+ * stop and no invariant needs them promptly.
  */
 function notingBrokenWatches(backend: ApiBackend, faults: RequestFaults): ApiBackend {
   return {
@@ -108,10 +111,11 @@ export class Plane {
           adjust(hasSmallQueues ? notingBrokenWatches(backend, faults) : backend),
         ),
       faults,
-      aim,
+      targetState: aim,
       terminateMs: 50,
-      // The real apiserver mounts the CA's ConfigMap into every pod. As kube-apiserver does, it also marks a
-      // pod before it removes it. If a request ends in between, an unbound pod needs the pod collector.
+      // The real apiserver mounts the CA's ConfigMap into every pod, so the publisher must run. Like
+      // kube-apiserver, the apiserver also marks a pod as terminating before it removes the pod. If the
+      // request ends between those steps, only the pod collector removes an unbound pod.
       controllers: ['root-ca-certificate-publisher-controller', 'pod-garbage-collector-controller'],
     })
   }
@@ -131,7 +135,7 @@ export function planeOnMembers(
   simulation: Simulation,
   members: SimStoreCluster,
   scenario: SimScenario,
-  strikes: () => readonly Injection[],
+  injections: () => readonly Injection[],
 ): Plane {
   const store: PlaneStore = {
     onChange: (listener) => members.replicas.onChange(listener),
@@ -143,7 +147,7 @@ export function planeOnMembers(
       return client
     },
   }
-  const timing = { startMs, endMs: 0, usualLagMs: 1000, recoveryMs: 30_000, strikes }
+  const timing = { startMs, endMs: 0, usualLagMs: 1000, recoveryMs: 30_000, injections }
   const faults = new RequestFaults(simulation, { ...timing, rates: noRequestFaults })
   return new Plane(simulation, store, { actions: actionsOf(scenario) }, faults)
 }

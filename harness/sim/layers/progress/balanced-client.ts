@@ -47,7 +47,8 @@ export function startSimBalancer(simulation: Simulation): () => ProbeClient {
       tasks.run(backend.name, (signal) => watchBackend(platform, { ...shared, backend }, signal))
     return tasks
   }
-  // A process that is isolated loses its links to all slots, so the load balancer needs a slot.
+  // The fault `isolate` cuts a process's links to all slots, so the load balancer needs a slot to be cut off
+  // too.
   const slot = new Slot(world, { name: 'front', start, isExpected: () => false })
   slots.set(slot.name, slot)
   slot.start()

@@ -1,8 +1,8 @@
 /**
- * The control plane with its default timing, during one row of `matrix.ts`. Each kind of work of the progress
- * probe must succeed within a bound: before, during and after the failures. For work that is in progress when
- * a failure begins or ends, the bound counts again from that moment. A row with `Traffic` has a tighter bound
- * of its own.
+ * Runs the control plane with its default timing, during the failures of one row of `matrix.ts`. Each kind of
+ * work of the progress probe must succeed within a time limit: before, during and after the failures. If work
+ * is in progress when a failure begins or ends, its limit counts again from that moment. A row with `Traffic`
+ * has a tighter limit of its own.
  */
 import { isGone } from '../../../../lib/api/meta/status.ts'
 import { defaultRingLimits } from '../../../../apiserver/cacher/event-ring.ts'
@@ -99,7 +99,7 @@ async function run(
   await simulation.run(Promise.all([nemesis.run(schedule, { endMs }), ...probes]), options)
   return simulation.resultOf(scenario, {
     subject: 'the simulated control plane',
-    strikes: nemesis.injections,
+    injections: nemesis.injections,
   })
 }
 
@@ -147,7 +147,7 @@ async function requireProgress(
 }
 
 /**
- * Measures what `npm run bench -- failures` does: the longest gap in each kind of work during the failure.
+ * Checks the longest gap in each kind of work during the failure, as `npm run bench -- failures` measures it.
  */
 async function requireShortGaps(
   simulation: Simulation,
@@ -168,7 +168,8 @@ async function requireShortGaps(
   await probe.start()
   await simulation.sleep(endMs - world.nowMs)
   const gaps = probe.gaps(startMs)
-  // The simulation itself withholds watch events for part of each second. Only a write needs none.
+  // The simulation itself withholds watch events for part of each second, so allow that much more time. Only
+  // the kind `write` needs no watch event.
   const long = gaps.filter(({ kind, gapMs }) => gapMs > gapMsMax + (kind === 'write' ? 0 : slowMsPerSecond))
   for (const { kind, gapMs } of gaps)
     world.log('outside', 'info', `${kind} took at most ${Math.round(gapMs)} ms`)

@@ -1,6 +1,6 @@
 /**
- * What the `progress` layer does to the control plane: one failure, two in a row, an outage, or a failure
- * under traffic.
+ * The failures that the `progress` layer injects into the control plane: one failure, two in a row, an
+ * outage, or a failure under traffic.
  */
 import { isOfKind } from '../../../../lib/faults/active/fault-target.ts'
 import type { FaultEffect, ProcessOrRole, Schedule, UntimedFault } from '../../../../lib/faults/fault.ts'
@@ -16,8 +16,8 @@ export interface MatrixRow {
 }
 
 /**
- * The probe never pauses, and its clients use a load balancer. Processes with the same number share a
- * machine, as in `skedia up --machines`.
+ * Continuous traffic during a failure: the probe never pauses, and its clients use a load balancer. Processes
+ * with the same number share a machine, as in `skedia up --machines`.
  */
 export interface Traffic {
   /** The member that leads when the failure begins. */
@@ -91,7 +91,8 @@ const silences: readonly FaultEffect[] = [
 const warmUpMs = 3000
 
 /**
- * The machine with both Leases falls silent, with or without the store's leader, or only its apiserver does.
+ * Three failures under traffic: the machine that holds both Leases falls silent while it has the store's
+ * leader, or while it does not, or only that machine's apiserver falls silent.
  */
 const underTraffic = [
   { targets: ['m1', 'a1', ...firstLeaders], storeLeader: 'm1', gapMsMax: 1000 },
@@ -148,7 +149,10 @@ function withReplicas(fault: UntimedFault): UntimedFault {
   return 'to' in fault ? { ...fault, target, to: replicas[fault.to] ?? fault.to } : { ...fault, target }
 }
 
-/** Whether a fault applies here. No supervisor, proxy or port publisher runs, and only members use disks. */
+/**
+ * Whether this layer can inject the fault. It runs no supervisor, proxy or port publisher, and only store
+ * members use disks.
+ */
 function canSuffer(fault: UntimedFault): boolean {
   const isPresent = (name: string) =>
     ['leader', 'follower'].includes(name) ||

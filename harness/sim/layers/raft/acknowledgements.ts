@@ -1,7 +1,7 @@
 /**
- * A follower vouches only for entries that an append of the current term has matched, and a leader counts
- * only acknowledgements of its own term. Breaking either rule loses data only if the logs also happen to
- * differ, so both are checked directly.
+ * Checks two rules. A follower acknowledges only entries that an append of the current term has matched, and
+ * a leader counts only acknowledgements of its own term. Breaking either rule loses data only if the logs
+ * also happen to differ, so both are checked directly.
  */
 import type { Message } from '../../../../raft/message.ts'
 import type { RawNode } from '../../../../raft/raw-node.ts'
@@ -11,7 +11,9 @@ import type { ViolationDetails } from '../../../checkers/verdict.ts'
 
 export class Acknowledgements {
   readonly #violate: (message: string, details?: ViolationDetails) => void
-  /** For each running member, the end of the longest append of a term that has matched its log. */
+  /**
+   * For each running member, the highest index up to which an append of `term` has matched the member's log.
+   */
   readonly #matched = new Map<MemberId, { readonly term: number; readonly index: number }>()
 
   constructor(violate: (message: string, details?: ViolationDetails) => void) {

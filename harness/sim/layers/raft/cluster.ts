@@ -12,7 +12,9 @@ import { CoreMember, type MemberParts } from './member.ts'
 import { CoreNetwork, noNoise } from './network.ts'
 import type { RaftSettings } from './scenario.ts'
 
-/** The limit counts removed members, which keep running so that they can disturb the others. */
+/**
+ * The limit on members. It includes removed members, which keep running so that they can disturb the others.
+ */
 const membersMax = 8
 
 export class RaftCoreCluster implements Administration {
@@ -65,8 +67,8 @@ export class RaftCoreCluster implements Administration {
   }
 
   get leader(): CoreMember | undefined {
-    // Ignore removed members unless they lead. One that has missed its own removal can be a candidate in a
-    // term that the others never reach.
+    // Ignore removed members unless they lead. A member that has missed its own removal can be a candidate in
+    // a term that the others never reach.
     const relevant = [...this.members].filter(
       ([id, { status }]) => this.names.some((name) => name === id) || status?.role === 'leader',
     )
@@ -197,7 +199,10 @@ export class RaftCoreCluster implements Administration {
     this.#change(pick(this.#random, choices))
   }
 
-  /** Deposed leaders get the request too, and the other members must refuse it. */
+  /**
+   * Proposes a membership change on every member. That includes deposed leaders, and members that do not
+   * lead, which must refuse it.
+   */
   #change(draw: () => readonly SingleChange[]): boolean {
     const leaders = this.#leaders()
     for (const member of leaders) {

@@ -1,6 +1,6 @@
 /**
- * Checks what the Raft core promises its driver, and the rules that make membership changes safe. A client
- * would see a broken rule only after further, unlikely faults.
+ * Checks what the Raft core promises its driver, and the rules that make membership changes safe. The rules
+ * are checked directly, because a client would notice a broken one only after further, unlikely faults.
  */
 import { crc32c } from '../../../../lib/platform/encoding/crc32c.ts'
 import { stretchMs } from '../../../../lib/platform/timeouts/slowdown.ts'
@@ -37,9 +37,12 @@ export class CoreContract {
   readonly #contactsMs = new Map<MemberId, number>()
   /** The index and term of each accepted membership change. */
   readonly #requested = new Set<string>()
-  /** When the last leadership transfer that each member accepted must end. */
+  /** For each member, the deadline of the last leadership transfer that it accepted. */
   readonly #transfersMs = new Map<MemberId, number>()
-  /** By `leader/term/peer`: the last read that had been requested when the peer last answered a heartbeat. */
+  /**
+   * By `leader/term/peer`: the context of the newest read at the time when the peer last answered a
+   * heartbeat.
+   */
   readonly #confirmations = new Map<string, number>()
   readonly #installing = new Set<MemberId>()
   readonly #acknowledgements: Acknowledgements
@@ -55,7 +58,7 @@ export class CoreContract {
     this.#configurations.set(0, initial)
   }
 
-  /** A restart forgets the member's reads. */
+  /** Call when a member has started. A restart discards the member's pending reads. */
   started(core: RawNode): void {
     const { id } = core
     this.#reported.set(id, leadershipOf(core))
@@ -87,7 +90,10 @@ export class CoreContract {
     return [...this.#reads.values()].some((read) => read.id === id && !read.isDropped)
   }
 
-  /** Proposes `data`. A leader may refuse only during a transfer, after its removal, or above its limit. */
+  /**
+   * Proposes `data`. A leader may refuse only during a transfer, after its own removal, or above
+   * `maxUncommittedBytes`.
+   */
   propose(core: RawNode, data: Uint8Array): void {
     const { role, term, confState, log } = core.status()
     const uncommitted = entriesAfter(log, log.commitIndex).filter((entry) => entry.term === term)
@@ -119,7 +125,7 @@ export class CoreContract {
       )
   }
 
-  /** A leader accepts any other voter as its successor. */
+  /** Requests a leadership transfer, and checks that a leader accepts any other voter as its successor. */
   transfer(core: RawNode, to: MemberId, nowMs: number): void {
     const { role, confState } = core.status()
     const isExpected = role.kind === 'leader' && to !== core.id && isVoter(confState, to)
@@ -132,7 +138,10 @@ export class CoreContract {
       )
   }
 
-  /** A transfer lasts for the longest election timeout, so that the leader resumes if it fails. */
+  /**
+   * Advances the core's time. Checks that a pending transfer ends after the longest election timeout, so that
+   * the leader resumes its work if the transfer fails.
+   */
   tick(core: RawNode, nowMs: number): void {
     const { role } = core.status()
     const wasTransferring = role.kind === 'leader' && role.transfer !== undefined
@@ -146,7 +155,10 @@ export class CoreContract {
       )
   }
 
-  /** A follower gives up a leader that is reported as gone. Any other member ignores the report. */
+  /**
+   * Reports the leader `id` as gone. Its followers must forget their leader, and any other member must ignore
+   * the report.
+   */
   leaderGone(core: RawNode, id: MemberId, nowMs: number): void {
     const { term, leaderId } = core.status()
     const isFollower = leaderId === id && core.id !== id
@@ -163,7 +175,10 @@ export class CoreContract {
     this.#installing.delete(id)
   }
 
-  /** An invalid change is refused, and a refusal is final only if the change is invalid. */
+  /**
+   * Proposes a membership change. The core must refuse an invalid change, and may call a refusal final only
+   * if the change is invalid.
+   */
   change(core: RawNode, change: ConfChange): void {
     const { role, confState } = core.status()
     const isValid = changed(confState, change) !== undefined
@@ -195,7 +210,9 @@ export class CoreContract {
       )
   }
 
-  /** `appliedIndex` is that of the member's state machine before this Ready. */
+  /**
+   * Checks a `Ready`. `appliedIndex` is the applied index of the member's state machine before this `Ready`.
+   */
   ready(core: RawNode, ready: Ready, appliedIndex: number): void {
     for (const [at, applied] of ready.committed.entries())
       this.#checkApplied(core, applied, appliedIndex + 1 + at)
@@ -326,8 +343,8 @@ export class CoreContract {
   }
 
   /**
-   * Checks that only a member with all committed entries is told to take over. Any other would depose the
-   * leader, and then lose the election.
+   * Checks that only a member with all committed entries is told to take over. Any other member would depose
+   * the leader, and then lose the election.
    */
   #checkSuccessor(core: RawNode, { type, to }: Message): void {
     if (type !== 'timeout-now') return

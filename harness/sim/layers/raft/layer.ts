@@ -33,7 +33,7 @@ export const raftLayer: Layer<RaftScenario> = {
 }
 
 const recoverWithinMs = 10_000
-/** After this, no message that a fault has delayed is still in flight. */
+/** After this much time, no message that a fault has delayed is still in flight. */
 const drainMs = 1000
 /** How long the cluster must stay idle. It is longer than an election timeout. */
 const idleMs = 450
@@ -53,7 +53,7 @@ async function run(scenario: RaftScenario, options: LayerRunOptions): Promise<Si
   await simulation.run(play(scenario, { simulation, cluster, nemesis }), options)
   return simulation.resultOf(scenario, {
     subject: `${settings.members} Raft cores`,
-    strikes: nemesis.injections,
+    injections: nemesis.injections,
     samples: cluster.observer.samples,
   })
 }
@@ -65,7 +65,8 @@ async function play({ seed, settings, schedule }: RaftScenario, parts: Parts): P
   cluster.start()
   await nemesis.run(schedule, { endMs: settings.faultsEndMs })
   await recover()
-  // Only every third seed plays the rest, which costs as much as the faults did and varies much less.
+  // Only every third seed plays the idle period and the final fault. They cost as much CPU time as the faults
+  // did, and vary much less between seeds.
   if (BigInt(seed) % 3n !== 1n) return
   await simulation.sleep(drainMs)
   await recover()
@@ -81,7 +82,8 @@ async function staysIdle({ simulation, cluster }: Parts): Promise<void> {
   await simulation.sleep(idleMs)
   if (cluster.leader?.status?.term !== term)
     simulation.violate('stable leader', `term ${term} ended without a fault`)
-  // Count messages only if no member was removed. One that has missed its removal keeps requesting votes.
+  // Count messages only if no member was removed. A member that has missed its removal keeps requesting
+  // votes.
   else if (
     cluster.members.size === cluster.names.length &&
     cluster.busyMessages > sent + 2 * cluster.members.size

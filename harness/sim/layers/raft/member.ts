@@ -32,7 +32,7 @@ export interface MemberParts {
   readonly onDown: (name: string) => void
 }
 
-/** A sync that would take longer is a stall, which ends together with its fault. */
+/** A sync latency above this counts as a stall: nothing is synced until the fault ends. */
 const stallUs = 2_000_000
 
 export class CoreMember {
@@ -139,7 +139,7 @@ export class CoreProcess {
       this.#turns?.endTurn(this.#nowMs())
       throw error
     }
-    // The oracles need to see each change of role or term, so only other steps are batched.
+    // The oracles need to see each change of role or term, so batch only the steps that change neither.
     const { role, term } = core.status()
     const isSame = role.kind === this.status?.role && term === this.status.term
     if (isSame && this.#random.int(100) < this.#parts.settings.batchPercent) {
@@ -243,7 +243,10 @@ export class CoreProcess {
     })
   }
 
-  /** Installs a snapshot. The real driver first syncs a marker, and with it all earlier writes. */
+  /**
+   * Installs a snapshot once no write is pending. The real driver first syncs a marker, which makes all
+   * earlier writes durable.
+   */
   #install(meta: SnapshotMeta): void {
     this.#parts.simulation.fire('installing-snapshot', this.core.id)
     this.after(this.#drawTransferMs(), (core) => {

@@ -1,7 +1,7 @@
 /**
- * Carries message objects between Raft cores. Besides the scheduled link faults it replays old messages,
- * which Raft must tolerate at any time. That reaches in one step what would otherwise need a message to be
- * delayed across several elections.
+ * Carries message objects between Raft cores. Besides applying the scheduled link faults, the network replays
+ * old messages, which Raft must tolerate at any time. A replay reaches in one step a state that would
+ * otherwise need a message to be delayed across several elections.
  */
 import { pick, type Random } from '../../../../lib/platform/random.ts'
 import type { SimProcess } from '../../../../lib/platform/sim/index.ts'
@@ -10,7 +10,7 @@ import type { Message } from '../../../../raft/message.ts'
 import type { Simulation } from '../../run/simulation.ts'
 import { type FrameFaults, latenessesMs } from '../store/peer-tap.ts'
 
-/** Percentages of all messages, in addition to the scheduled faults. */
+/** Background faults, as percentages of all messages. They apply in addition to the scheduled faults. */
 export interface Noise extends FrameFaults {
   readonly replay: number
 }
@@ -82,7 +82,8 @@ export class CoreNetwork {
       host: to,
       lastArrivalUs: 0,
     }))
-    // A partition also loses the messages in flight, including the one whose sending triggered it.
+    // A partition also drops the messages in flight, including the message whose sending triggered the
+    // partition.
     const run = (): void => (faults.drop < 100 ? receiver.receive(message) : undefined)
     this.#simulation.world.network.links.send({ from, to: stream, label: message.type, run })
     return true

@@ -24,7 +24,10 @@ export const peerAddress = (host: string, port = 2380): Address => ({ host, port
 const clientAddress = (host: string): Address => ({ host, port: 2379 })
 
 type StoreSettings = SimScenario['settings'] & {
-  /** Omits the reads that check each member's read index. They keep the cluster from being idle. */
+  /**
+   * Omits the periodic reads that check each member's read index, because they keep the cluster from being
+   * idle.
+   */
   readonly isUnprobed?: boolean
 }
 
@@ -133,8 +136,8 @@ export class SimStoreCluster {
 
   /**
    * Whether a member restarts with the current peer addresses in its flags. Members that have all moved
-   * cannot find each other after a crash, so `docs/guides/etcd.md` asks for current flags. Half of the
-   * simulated administrators ignore that advice for as long as only one member has moved.
+   * cannot find each other after a crash, so `docs/guides/etcd.md` tells users to update the flags. Half of
+   * the simulated administrators ignore that advice for as long as only one member has moved.
    */
   #areFlagsCurrent(): boolean {
     const moved = [...this.members].filter(

@@ -110,7 +110,7 @@ export class ElectionClient {
     for (const message of messages) revision = await this.#checkLeader(message, revision + 1)
   }
 
-  /** Returns the revision of the response. */
+  /** Checks the leader that a response reports, and returns the revision of the response. */
   async #checkLeader(message: Uint8Array, revisionMin: number): Promise<number> {
     const { header, kv } = LeaderResponse.decode(message)
     const revision = header?.revision ?? 0

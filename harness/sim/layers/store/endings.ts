@@ -12,9 +12,11 @@ import type { Simulation } from '../../run/simulation.ts'
 import type { SimStoreCluster } from './cluster.ts'
 
 const serveWithinMs = 10_000
-/** The time in which a member could disrupt the leader. It is longer than an election timeout. */
+/**
+ * How long to wait for a member to disrupt the leader by campaigning. It is longer than an election timeout.
+ */
 const campaignMs = 600
-/** The attempts of `servesReliably`. The first rounds may still meet the aftermath of a fault. */
+/** How many rounds `servesReliably` may try. The first rounds may still fail from the effects of a fault. */
 const roundsMax = 4
 const key = new TextEncoder().encode('/ending')
 const write: TxnRequest = { compare: [], success: [{ type: 'put', key, value: key }], failure: [] }
@@ -31,7 +33,8 @@ export async function playEnding(
     await serve(simulation, store.etcdClient(simulation.outside, [name]), `through ${name}`)
   await servesReliably(simulation, store)
   await releasesLog(simulation, store)
-  // Fewer than three members tolerate no failure, so they get a blackout, and must serve only after it.
+  // A cluster of fewer than three members tolerates no failure. It gets a blackout instead, and must serve
+  // requests only after the blackout has ended.
   const played = store.names.length < 3 ? 'blackout' : ending
   const { id, term } = store.leader?.status ?? {}
   const requireService = async (): Promise<void> => {
@@ -68,7 +71,8 @@ async function serve(simulation: Simulation, client: StoreClient, how: string): 
 }
 
 /**
- * Retries would hide a request that gets stuck, so one round of concurrent requests must pass without any.
+ * Checks that one round of concurrent requests succeeds without a retry. Retries would hide a request that
+ * gets stuck.
  */
 async function servesReliably(simulation: Simulation, store: SimStoreCluster): Promise<void> {
   const clients = store.names.slice(0, 3).map((name) => store.etcdClient(simulation.outside, [name]))
@@ -92,8 +96,8 @@ async function servesReliably(simulation: Simulation, store: SimStoreCluster): P
 }
 
 /**
- * Checks that the members release old log entries. Only applied entries start a checkpoint, so this keeps
- * writing while a log is too long.
+ * Checks that the members release old log entries. Only newly applied entries start a checkpoint, so the
+ * check keeps writing while any member's log is too long.
  */
 async function releasesLog(simulation: Simulation, store: SimStoreCluster): Promise<void> {
   const { snapshotEntries, catchUpEntries } = { ...defaultTuning, ...store.tuning }

@@ -20,7 +20,9 @@ export function stackLayer(scope: ScenarioScope, shrinkRunsMax: number): Layer<S
   }
 }
 
-/** Fewer clients, for a shorter time, with fewer kinds of requests. */
+/**
+ * Yields simpler scenarios for shrinking: fewer clients, for a shorter time, with fewer kinds of requests.
+ */
 function* simplerThan<S extends SimScenario>(scenario: S, failedAtMs: number): Generator<S> {
   const { settings } = scenario
   const { clients, traffic = trafficKinds, clientsFromMs = 0, clientsUntilMs = Infinity } = settings

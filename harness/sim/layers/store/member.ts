@@ -190,7 +190,7 @@ export class SimStoreMember {
       onMessages: (messages) => {
         if (process.isAlive) this.#sent.push(...messages)
       },
-      // A new leader's empty entry is delayed too, for faults that its election triggers.
+      // Also delay a new leader's empty entry, so that a fault triggered by the election can hit that entry.
       holdsBack: ({ kind }) => kind === 'empty' || this.#simulation.fire('appending', this.name),
       onSnapshotFrame: (ageMs) => {
         this.#simulation.fire('sending-snapshot', this.name)
@@ -224,7 +224,10 @@ export class SimStoreMember {
     return member
   }
 
-  /** Checks that a read index covers all earlier commits. Clients would notice a miss only in a race. */
+  /**
+   * Checks that a read index covers all earlier commits. Clients would notice an outdated read index only in
+   * a race.
+   */
   #read({ inspect }: StoreMember): void {
     const { commitIndex } = this.#options.observer.safety
     inspect.raft.readIndex((result) => {

@@ -1,7 +1,7 @@
 /**
- * A member throttles a watcher with a megabyte of unread data, which is more than a whole run writes. To test
- * the throttling, native connections report such a backlog for part of each second, so their watchers lag and
- * catch up.
+ * A member throttles a watcher that has a megabyte of unread data, which is more than a whole run writes. To
+ * test the throttling, native connections report such a backlog for part of each second, so their watchers
+ * lag and catch up.
  */
 import type { Clock } from '../../../../lib/platform/clock.ts'
 import type { Network } from '../../../../lib/platform/network.ts'

@@ -41,7 +41,7 @@ export class TokenClient {
   async run(untilMs: number): Promise<void> {
     const simulation = this.#simulation
     await simulation.eventually('auth to be enabled', untilMs + recoverWithinMs, async () => {
-      // The other clients are known by their certificate, and keep full access.
+      // Add a user for the other clients' certificate, so that they keep full access once auth is enabled.
       for (const name of ['root', clientName]) await this.#addUser(name)
       await this.#call('Auth/AuthEnable', new Uint8Array(0))
       return undefined
@@ -60,7 +60,10 @@ export class TokenClient {
       for (const member of this.#store.names) await this.#expectRefusal(login, member)
   }
 
-  /** Each user is revoked once, so that a later entry cannot make up for one that a member skipped. */
+  /**
+   * Logs in as a new user, or revokes an earlier one. Each user is revoked only once, so that a second
+   * revocation cannot hide that a member skipped the first.
+   */
   async #turn(): Promise<void> {
     const login = this.#valid.length >= validMax ? this.#valid.shift() : undefined
     if (login === undefined) {
@@ -78,7 +81,7 @@ export class TokenClient {
     if (this.#random.int(3) === 0) await this.#expectRefusal(login, pick(this.#random, this.#store.names))
   }
 
-  /** The password is the name. */
+  /** Adds a user with the role `root`, whose password is its name. */
   async #addUser(name: string): Promise<void> {
     await this.#call('Auth/UserAdd', auth.UserAddRequest.encode({ name, password: name })).catch(unlessExists)
     await this.#call('Auth/UserGrantRole', auth.UserGrantRoleRequest.encode({ user: name, role: 'root' }))
@@ -121,7 +124,10 @@ export class TokenClient {
     )
   }
 
-  /** Mostly the leader, so that users keep changing while a follower is cut off. */
+  /**
+   * Picks a member for a request. It is usually the leader, so that users keep changing while a follower is
+   * cut off.
+   */
   #likelyMember(): string {
     const any = pick(this.#random, this.#store.names)
     return this.#random.int(8) === 0 ? any : (this.#store.leader?.name ?? any)

@@ -99,8 +99,8 @@ class WalPlayer implements ActionPlayer<keyof typeof kinds> {
         this.#simulation.violate('durability', 'the WAL opened although it does not fit the member')
     } catch (error) {
       if (!(error instanceof WalError)) throw error
-      // Damage must not get these two codes, which send the user to another version or directory and not to a
-      // repair.
+      // Damage must not be reported with these two codes. They tell the user to try another version or
+      // directory, and not to repair the member.
       if (error.code === 'E_WAL_VERSION' || (error.code === 'E_WAL_FOREIGN' && memberId === id))
         this.#simulation.violate('diagnosis', `damage was reported as ${error.code}`)
     }
@@ -233,7 +233,8 @@ class WalPlayer implements ActionPlayer<keyof typeof kinds> {
   }
 
   /**
-   * One step at a time, so that a crash can come between any two. The state machine may refuse the snapshot.
+   * Performs one step of a snapshot installation, so that a crash can come between any two steps. Sometimes
+   * the state machine refuses the snapshot.
    */
   #advanceInstall(random: Random): void {
     const model = this.#model

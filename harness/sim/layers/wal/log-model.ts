@@ -96,7 +96,7 @@ export class LogModel {
     this.#states = this.#states.map((state) => ({ ...state, base, entries: [] }))
   }
 
-  /** Continues from the state that a restart found. Returns false if that is none of the possible ones. */
+  /** Continues from the state that a restart found. Returns false if the model does not allow that state. */
   recover({ hardState, offset, entries }: RestoredState): boolean {
     const isFound = (state: LogState): boolean => {
       const skipped = offset.index - state.base.index

@@ -1,4 +1,4 @@
-/** A build of the worker with probes in the target files, and the report of what they have missed. */
+/** Builds the worker with probes in the target files, and reports the probes that no run has hit. */
 import { buildWorker } from '../patch.ts'
 import type { Focus } from '../batch.ts'
 import { countersIn } from '../counters.ts'
@@ -43,7 +43,9 @@ export async function buildFocused(given: readonly FocusTarget[], directory: str
   return { ...(await buildWorker(sources, directory)), focus: { changed, counters }, targets }
 }
 
-/** The probes that begin on a changed line, and the innermost around each such line. */
+/**
+ * The probes that begin on a changed line, and for each changed line the innermost probe that encloses it.
+ */
 function changedProbes(
   probes: readonly CoverageProbe[],
   lines: FocusTarget['lines'],
@@ -91,7 +93,8 @@ function describeMisses(
   const ranges: CoverageProbe[] = []
   for (const probe of missed) {
     const { kind, line, lastLine, parent } = probe
-    // In a whole file, one-sided conditions would bury the code that did not run.
+    // If the focus is a whole file, omit conditions that went only one way. There are so many that they would
+    // hide the code that did not run.
     const isWanted = lines?.some((changed) => line <= changed && changed <= lastLine) ?? kind === 'executed'
     if (!isWanted || (parent && missed.has(parent))) continue
     const last = ranges.at(-1)

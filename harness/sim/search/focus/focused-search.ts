@@ -1,13 +1,13 @@
 /**
  * Spends a search's time where the probes of a few files are hit.
  *
- * An *arm* is a layer, or one workload of a layer. A survey tries each arm once, cheapest first. Each probe
- * then has a fixed credit, which the arms share in proportion to their hits. An arm that alone reaches a line
- * thus earns much, and one that only repeats what all others do earns little. CPU time follows the credit
- * that an arm earns per second.
+ * An *arm*, as in a multi-armed bandit, is a layer or one workload of a layer. A survey tries each arm once,
+ * cheapest first. Each probe then has a fixed credit, which the arms share in proportion to their hits. An
+ * arm that alone reaches a line thus earns much, and one that only repeats what all others do earns little.
+ * CPU time follows the credit that an arm earns per second.
  *
  * Of an arm's runs, half are new scenarios. The others repeat the scenario that hit the rarest probe with
- * other timing, or are aimed at the files' counters and at races around their requests.
+ * other timing, or target the files' counters and the races around the files' requests.
  */
 import { defined } from '../../../../lib/platform/assert.ts'
 import type { TargetedScenarios } from '../targeted-scenarios.ts'
@@ -22,7 +22,7 @@ interface Arm {
   readonly workload: string | undefined
   runs: number
   cpuMs: number
-  /** By probe, its hits and the last scenario that had any. */
+  /** By probe, the arm's hits and the last scenario that hit the probe. */
   readonly probes: Map<number, { readonly hits: number; readonly scenario: BaseScenario }>
 }
 
@@ -30,7 +30,7 @@ interface Arm {
 const surveyUntilMs = 2500
 /** Time enough for the costliest layer to start its cluster and its first pods. */
 const fruitlessCpuMsMax = 7000
-/** The survey's part of the time before a changed line has been hit, and afterwards. */
+/** The survey's share of the CPU time, before and after the first hit on a changed line. */
 const surveyShares = { before: 0.6, after: 0.4 }
 /** Roughly what the `testSeeds` of any layer cost together. */
 const testSeedsCpuMs = 30_000
@@ -52,9 +52,9 @@ export class FocusedSearch implements Strategy {
   #hitsOfLoading: readonly number[] = []
   #surveyCpuMs = 0
 
-  constructor({ layers }: SeedSearch, focus: Focus, aims: TargetedScenarios) {
+  constructor({ layers }: SeedSearch, focus: Focus, targetedScenarios: TargetedScenarios) {
     this.#focus = focus
-    this.#targetedScenarios = aims
+    this.#targetedScenarios = targetedScenarios
     this.#seeds = new Map(
       layers.map(({ name, base, stride }) => [name, { next: BigInt(base), stride: BigInt(stride) }]),
     )
@@ -72,7 +72,8 @@ export class FocusedSearch implements Strategy {
     const arm = this.#nextOfSurvey() ?? this.#mostRewarding()
     const layer = await layerNamed(arm.layer).load()
     if (!probed.isLoaded && this.#arms.some((each) => each.layer !== arm.layer)) {
-      // Loading the layer has loaded no file with probes. A run loads no more code, so it cannot reach them.
+      // The layer imports no file with probes. A run loads no further code, so this arm can never hit a
+      // probe.
       this.#arms = this.#arms.filter((each) => each !== arm)
       return this.next()
     }
@@ -87,11 +88,14 @@ export class FocusedSearch implements Strategy {
     return arm.runs === 0 && arm.workload ? { scenario, untilMs: surveyUntilMs } : { scenario }
   }
 
-  /** Whether to end a layer's first run, as it has hit no new probe in half an average seed's time. */
+  /**
+   * Whether to end a layer's first run early, because the run has hit no new probe in half the time of an
+   * average seed.
+   */
   isFruitless(cpuMs: number): boolean {
     const arm = defined(this.#running, 'the arm of a run')
-    // The first arm is never cut short. The cheapest layer that loads the files is usually meant to test
-    // them.
+    // The first arm is never cut short, because the cheapest layer that loads the files is usually the one
+    // that is meant to test them.
     if (arm.runs > 0 || arm.workload || arm === this.#arms[0]) return false
     if (cpuMs < Math.min(fruitlessCpuMsMax, costMs(arm) / 2)) return false
     const isReached = this.#isReached
@@ -112,8 +116,8 @@ export class FocusedSearch implements Strategy {
       arm.probes.set(probe, { hits: (arm.probes.get(probe)?.hits ?? 0) + hits, scenario })
       this.#hits.set(probe, (this.#hits.get(probe) ?? 0) + hits)
     }
-    // A rare state need not do harm each time, so keep aiming at the files' own counters, however often they
-    // were reached.
+    // A rare state does not expose a bug every time, so keep targeting the files' own counters, however often
+    // they were reached.
     if ([...counts.keys()].some((probe) => this.#focus.changed[probe] === '1'))
       for (const counter of this.#focus.counters) this.#targetedScenarios.offer(layer, scenario, counter, 0)
     for (const site of sites) {
@@ -137,8 +141,8 @@ export class FocusedSearch implements Strategy {
     const untried = this.#arms.filter(({ runs }) => runs === 0)
     // Another workload of a layer that uses the files may use them much more.
     const promising = untried.find(({ layer }) => hitting.has(layer))
-    // Each cheap layer gets one run before any layer's other workloads do. Once the changed lines have been
-    // reached, a costly layer does too, because it brings other oracles.
+    // Each cheap layer gets one run before any layer gets a second workload. Once the changed lines have been
+    // reached, the same goes for a costly layer, because it has different oracles.
     const isFirst = (each: Arm): boolean =>
       !begun.has(each.layer) && (costMs(each) <= 2000 || this.#isReached)
     const arm = untried.find(isFirst) ?? untried[0]
@@ -150,9 +154,9 @@ export class FocusedSearch implements Strategy {
   }
 
   /**
-   * Within a layer, an arm's time converges to the square of its credit per second. A layer's time follows
-   * only the square root, because its oracles may be the only ones that notice a bug. Without hits, all take
-   * turns.
+   * Chooses the arm to run next. Within a layer, an arm's share of time converges to the square of its credit
+   * per second. A layer's share follows only the square root, because its oracles may be the only ones that
+   * notice a bug. If no probe has been hit, all arms take turns.
    */
   #mostRewarding(): Arm {
     const layersMs = new Map<string, number>()
@@ -177,8 +181,8 @@ export class FocusedSearch implements Strategy {
     const isRepeat = arm.runs > 0 && arm.runs % 2 === 0
     const isRelevant = (counter: string): boolean =>
       this.#focus.counters.includes(counter) || [...this.#sites].some((site) => counter.endsWith(` ${site}`))
-    const aimed = isRepeat && arm.runs % 6 !== 0 && this.#targetedScenarios.take(arm.layer, isRelevant)
-    if (aimed) return aimed
+    const targeted = isRepeat && arm.runs % 6 !== 0 && this.#targetedScenarios.take(arm.layer, isRelevant)
+    if (targeted) return targeted
     const seeds = defined(this.#seeds.get(arm.layer), 'the seeds of a layer')
     const seed = seeds.next
     seeds.next += seeds.stride

@@ -18,7 +18,10 @@ export interface CoverageProbe {
 const comparisons = new Set(['===', '!==', '<', '<=', '>', '>='])
 const shortCircuits = new Set(['&&', '||', '??'])
 
-/** The code calls `$hit` and `$branch` with numbers from `first` on, and keeps its line numbers. */
+/**
+ * Inserts probes into the source. The returned code calls `$hit` and `$branch` with probe numbers from
+ * `first` on, and keeps its line numbers.
+ */
 export function instrument(
   source: string,
   first: number,
@@ -33,8 +36,8 @@ export function instrument(
     copied = offset
   }
   const visit = (node: ts.Node, outer: CoverageProbe | undefined): void => {
-    // A planted bug discards a condition as `void (condition)`. Add no probes, which would guide the search
-    // to it.
+    // A planted bug discards a condition by writing `void (condition)`. Add no probes there, because they
+    // would guide the search to the bug.
     if (ts.isVoidExpression(node) && ts.isParenthesizedExpression(node.expression)) return
     let parent = outer
     let suffix = ''

@@ -8,7 +8,9 @@ export const probed: { isLoaded: boolean } = { isLoaded: false }
 
 const counts = new Uint32Array(probesMax)
 let isHitSinceRequest = false
-/** By site, the requests that followed a probe, minus those that did not. */
+/**
+ * By site, the number of requests with a probe hit since the request before, minus the number without one.
+ */
 const siteScores = new Map<string, number>()
 
 /** @public instrumented code calls it */

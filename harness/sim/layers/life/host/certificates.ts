@@ -53,7 +53,7 @@ function publicPem(key: string): string {
   return `-----BEGIN PUBLIC KEY-----\npublic ${key}.\n-----END PUBLIC KEY-----`
 }
 
-/** The final dot shows that the file is whole. */
+/** The key in a PEM file. Undefined if the final dot is missing, which shows that the file is truncated. */
 function keyIn(pem: string): string | undefined {
   return /^(?:private|public) (key\w+)\.$/.exec(simKeyIn(pem))?.[1]
 }

@@ -1,6 +1,7 @@
 /**
- * Runs the command lines of a simulated supervisor. Among the cheap stand-ins, only store members are real.
- * An apiserver is a store client that writes continuously, and other components only report health.
+ * Runs the components that a simulated supervisor starts. In the layers that use cheap stand-ins, only store
+ * members are real. An apiserver's stand-in is a store client that writes continuously, and the other
+ * stand-ins only report their health.
  */
 import type { Command } from 'commander'
 import * as apiserver from '../../../../../apiserver/main.ts'
@@ -31,7 +32,7 @@ type Starter = (
   argv: readonly string[],
   process: SimHostProcess,
 ) => Promise<void>
-/** By the first word of a command line. */
+/** The function that starts each component, by the first word of its command line. */
 export type Starters = Readonly<Record<string, Starter>>
 
 const writeEveryMs = 400
@@ -72,7 +73,7 @@ export function standIns(ledger: Pick<LifeLedger, 'write'>): Starters {
   }
 }
 
-/** Has the flags and the health endpoint of a component. */
+/** Creates a stand-in that accepts the real component's flags and serves its health endpoint. */
 function standIn(
   { defineFlags }: EntryPoint,
   start: (platform: Platform, command: Command) => Promise<Partial<RunningComponent>>,
@@ -106,7 +107,7 @@ async function startWriter(
   return { isReady: () => isReady }
 }
 
-/** Every node is Ready, has no pods, and can be changed or deleted. */
+/** The API of a stand-in apiserver: every node is Ready, has no pods, and can be changed or deleted. */
 function respond({ url }: HttpRequest, isReady: boolean): HttpResponse {
   const conditions = [{ type: 'Ready', status: 'True' }]
   const nodes = Array.from({ length: 12 }, (_, at) => ({

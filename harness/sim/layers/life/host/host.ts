@@ -87,7 +87,7 @@ class Killed extends Error {}
 const spawnMs = 30
 const roomyBytes = 2 ** 34
 
-/** What the supervisor's checks look for outside its directory. */
+/** The files that the supervisor's checks require outside the cluster's directory. */
 const systemFiles = [
   '/proc/sys/net/ipv4/ip_forward',
   '/proc/sys/net/bridge/bridge-nf-call-iptables',
@@ -120,7 +120,8 @@ export class Host {
   constructor(options: HostOptions) {
     this.#options = options
     this.#address = options.address
-    // The name is the first address, which is what a server sees a joining machine connect from.
+    // Name the machine after its first address, because a server sees that name as the source address of a
+    // joining machine.
     this.machine = options.world.machine(options.address)
     options.lan.hosts.set(options.address, this.machine.name)
     installSystem(this.machine.files.view({ name: 'installer', isAlive: true, isPaused: false }))
@@ -169,7 +170,8 @@ export class Host {
 
   start(name: string, { parent, label, logFile, bridge }: StartOptions = {}): SimHostProcess {
     const { world, lan, apiserverFor, onChange, kernel } = this.#options
-    // Begin again after a boot, so that the old pids belong to other processes.
+    // After a boot, hand out the same pids again, so that a pid recorded before the boot names another
+    // process.
     if (this.#table.size === 0) this.#lastPid = 100
     const pid = ++this.#lastPid
     const exit = deferred<ProcessExit>()
@@ -273,7 +275,7 @@ export class Host {
       },
       listLabelled: () =>
         [...this.#table].map(([pid, { label }]) => (label ? { pid, label } : undefined)).filter(isDefined),
-      // Each process leads a group of its own, which a negative pid names.
+      // Each process leads a process group of its own, so a negative pid names only that process.
       kill: (other, signal) => owner.isAlive && this.signal(Math.abs(other), signal),
     }
   }
@@ -291,7 +293,8 @@ export class Host {
       this.#options
         .run(this, child, args.slice(args.indexOf(this.shell.entry) + 1))
         .catch((error: unknown) => {
-          // The component's parser has refused the supervisor's command line, or it has a bug.
+          // A `CliError` means that the component has refused the supervisor's command line. Any other error
+          // is a bug.
           if (!(error instanceof CliError))
             return child.platform.fatal(error instanceof Error ? error : new Error(messageOf(error)))
           child.platform.log.error(error.message, { found: error.found, causeCode: codeOf(error.cause) })

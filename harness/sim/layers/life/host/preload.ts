@@ -1,7 +1,7 @@
 /**
- * Loads what the supervisor and the components import on demand. A first import takes real time, which would
- * make a run nondeterministic. A static import would not do: in a bundle, each on-demand import has its own
- * chunk.
+ * Loads the modules that the supervisor and the components import on demand. A first import takes real time,
+ * which would make a run nondeterministic. A static import would not help, because in a bundle each on-demand
+ * import has its own chunk.
  */
 export async function preloadSupervisor(): Promise<void> {
   await import('../../../../../cluster/lifecycle/machine-api/machine-server.ts')

@@ -1,4 +1,7 @@
-/** Views of a simulated disk that call back before every change, so that a fault can come between any two. */
+/**
+ * Views of a simulated disk that call back before every change, so that a fault can be injected between any
+ * two changes.
+ */
 import type { Disk } from '../../../../../lib/platform/disk.ts'
 import type { Files } from '../../../../../lib/platform/files.ts'
 
