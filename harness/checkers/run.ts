@@ -56,9 +56,12 @@ export interface Run {
   readonly messages?: readonly SentMessage[]
   /** What the processes recorded. Releases before 0.7.0 saved only `samples`. */
   readonly record?: EventRecord | undefined
-  /** When a simulated run ended. A fault with this end was still active. */
+  /** When a simulated run ended. A fault whose `endMs` equals this time was still active. */
   readonly endMs?: number
-  /** Operations that are shown, and that no checker of the store reads. Their ids follow the history's. */
+  /**
+   * Operations that the report shows, but that no checker of the store reads. Their ids continue after those
+   * of the history.
+   */
   readonly calls?: readonly TracedCall[]
   /** How many operations of a long history file are left out of `calls`. */
   readonly omittedCalls?: Readonly<Record<TracedCall['outcome'], number>>
@@ -66,9 +69,12 @@ export interface Run {
   readonly nemesis?: readonly FaultSpan[]
   /** How a history file was understood, in sentences. */
   readonly notes?: readonly string[]
-  /** What holds if no violation is found, unless that is linearizability. */
+  /** The guarantee that holds if no violation is found. Undefined if the guarantee is linearizability. */
   readonly guarantee?: string | undefined
-  /** For a user's own model, which cannot be saved. */
+  /**
+   * For a violation of a user's own model: the longest valid order of operations. It is saved because the
+   * model itself cannot be.
+   */
   readonly linearization?: Linearization
   /** Set for the run of a user's application, from release 0.9.0 on. */
   readonly application?: ApplicationRecord
@@ -81,8 +87,8 @@ export interface Run {
 }
 
 /**
- * Puts a user's checked history among the faults and processes of the run in which it was recorded. The
- * history's operations take the place of the run's own, and a violation in either counts.
+ * Combines a user's checked history with the faults and processes of the run in which it was recorded. The
+ * history's operations replace the run's own, and a violation in either counts.
  */
 export function withinRun(checked: Run, run: Run): Run {
   const { title, command, strikes, misses, samples, record, endMs, log, verdict } = run

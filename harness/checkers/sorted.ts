@@ -1,7 +1,7 @@
 /** Binary search and index construction. */
 import type { KeySelector } from '../history/history.ts'
 
-/** The number of leading items for which `isBefore` holds; it must hold for none after them. */
+/** The number of leading items for which `isBefore` is true. It must be false for all later items. */
 export function countBefore<T>(items: readonly T[], isBefore: (item: T) => boolean): number {
   let low = 0
   let high = items.length
@@ -14,7 +14,7 @@ export function countBefore<T>(items: readonly T[], isBefore: (item: T) => boole
   return low
 }
 
-/** The one key, or those of `sorted` that have the prefix. */
+/** The keys that a selector names: its one key, or the keys of `sorted` that have its prefix. */
 export function selectedKeys(sorted: readonly string[], { key, isPrefix }: KeySelector): readonly string[] {
   if (!isPrefix) return [key]
   return sorted.slice(

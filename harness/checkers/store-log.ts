@@ -54,7 +54,7 @@ export function storeLogOf(history: History): StoreLog {
   }
 }
 
-/** Splits changes where the revision changes. */
+/** Groups consecutive changes that have the same revision. */
 export function splitByRevision(changes: readonly KeyChange[]): readonly Omit<Commit, 'seenMs'>[] {
   const groups: { readonly revision: number; readonly changes: KeyChange[] }[] = []
   for (const change of changes) {

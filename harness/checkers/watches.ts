@@ -86,7 +86,9 @@ function contentProblem(
   )
 }
 
-/** The previous entry may be missing if it may have been compacted. */
+/**
+ * Whether the change has the right previous entry. That entry may be missing if it may have been compacted.
+ */
 function hasRightPrevious(change: KeyChange, log: StoreLog, atMs: number): boolean {
   if (isSameEntry(change.previous, log.stateAt(change.revision - 1)(change)[0])) return true
   return !change.previous && change.revision <= log.compactedAtMost(atMs)

@@ -1,6 +1,7 @@
 /**
- * The fault-free runs of a controller test, and perturbed runs judged against them. The fault-free runs that
- * define the expected states are the references. A control is one more, which waits longer in one step.
+ * The fault-free runs of a controller test, and the perturbed runs that are judged against them. The
+ * *references* are the fault-free runs that define the expected states. A *control* is an additional
+ * fault-free run that waits longer in one step.
  */
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Config } from './config.ts'
@@ -21,14 +22,17 @@ const comparedTypes: readonly Problem['type'][] = ['missing', 'leaked', 'duplica
 /** Each purpose has its own seeds, so that random values differ and a replay repeats its run. */
 export const seeds = { references: [2, 3], control: 5, perturbed: 1 } as const
 const outputLinesMax = 10
-/** Outlasts the common polling period of 30 s, which is too long for the first run to notice. */
+/**
+ * Longer than 30 s, which is a common polling period of controllers. The first run is too short to detect
+ * such a period.
+ */
 const patienceMsMin = 35_000
 
 export class Baseline {
   readonly config: Config
   readonly runner: Runner
   readonly known: KnownProblems
-  /** By the step that was omitted: the expected state after the following one. */
+  /** By the index of an omitted step: the expected states after the step that follows it. */
   readonly #alternatives = new Map<number, Promise<readonly StateSnapshot[]>>()
   readonly #controls = new Map<number, readonly TrialResult[]>()
   #references: readonly TrialResult[]
@@ -108,7 +112,10 @@ export class Baseline {
       .filter(({ kind }) => this.config.faults?.includes(kind) ?? true)
   }
 
-  /** The controller cannot reach its pods, so its work stays unfinished. */
+  /**
+   * Whether the controller failed to connect to its pods for lack of a stub, so that its work stays
+   * unfinished.
+   */
   get lacksStub(): boolean {
     return lacksStub(outputOf(this.references[0]?.trace ?? []))
   }
@@ -118,8 +125,8 @@ export class Baseline {
   }
 
   /**
-   * A fault-free run, up to `step`, in which a resource settled otherwise than in another one. Only runs
-   * whose state had lasted for `stableMsMin` are considered.
+   * Finds a fault-free run in which an object settled differently at `step` than in another fault-free run,
+   * and returns it up to that step. Only runs whose state had lasted for `stableMsMin` are considered.
    */
   race(step: number, stableMsMin = 0): TrialResult | undefined {
     const runs = this.#faultFreeRuns(step).filter(({ steps }) => Number(steps[step]?.stableMs) >= stableMsMin)
@@ -137,8 +144,8 @@ export class Baseline {
   }
 
   /**
-   * Runs the scenario with faults. A skipped step or an old view of a spec gives the cluster another history
-   * than that of the references, so such a run ends there.
+   * Runs the scenario with faults. After a skipped step or an old view of a spec, the cluster's history
+   * differs from that of the references, so such a run ends there.
    */
   async perturb(
     label: string,
@@ -162,8 +169,8 @@ export class Baseline {
   }
 
   /**
-   * Whether a fault-free run that waits just as long explains the differences of `result`. That run becomes
-   * a further reference for the step.
+   * Whether the differences of a perturbed run also appear in a fault-free run that waits just as long. That
+   * fault-free run becomes a further reference for the step.
    */
   async explains({ steps, problems }: TrialResult): Promise<boolean> {
     const lastStep = steps.length - 1
@@ -179,15 +186,16 @@ export class Baseline {
     return steps.slice(-1).every(({ snapshot }) => oracle.withoutKnown(oracle.compare(snapshot)).length === 0)
   }
 
-  /** The problems of `result` that fault-free runs since then have not shown to be normal. */
+  /** The run's problems, except those that later fault-free runs have shown to be normal. */
   unexplained({ steps, problems }: TrialResult): readonly Problem[] {
     const now = steps.slice(-1).flatMap(({ snapshot }) => this.oracle(steps.length - 1).compare(snapshot))
     return problems.filter((one) => !comparedTypes.includes(one.type) || haveCommonProblem(now, [one]))
   }
 
   /**
-   * Adds a fault-free run that waits for `waitMs` in `lastStep`, and returns whether the run got that far. It
-   * ends an earlier step as soon as the state is as expected, or with `isUnhurried` once the step is idle.
+   * Adds a fault-free run that waits for `waitMs` in `lastStep`, and returns whether the run got that far.
+   * The run ends each earlier step as soon as the state is as expected, or with `isUnhurried` only once the
+   * controller is idle.
    */
   async control(lastStep: number, waitMs: number, { isUnhurried = false } = {}): Promise<boolean> {
     const earlier = this.#controls.get(lastStep) ?? []
@@ -262,7 +270,7 @@ export function snapshotsOf(runs: readonly TrialResult[], step: number): readonl
   return runs.map(({ steps }) => steps[step]?.snapshot).filter(isDefined)
 }
 
-/** A reference must have finished every step. */
+/** Throws unless the run has finished every step, as a reference must. */
 export function throwIfUnfinished(result: TrialResult): void {
   throwIfStepFailed(result)
   if (result.inconclusiveReason === undefined) return
@@ -273,7 +281,10 @@ export function throwIfUnfinished(result: TrialResult): void {
   throw new Error([lines, ...missingThings(output)].join('\n    '))
 }
 
-/** For a fault-free run, in which a failed step is a mistake in the scenario or the setup. */
+/**
+ * Throws if a step has failed. Call this for a fault-free run, in which a failed step is a mistake in the
+ * scenario or the setup.
+ */
 export function throwIfStepFailed({ problems: [problem], trace }: TrialResult): void {
   if (problem?.type !== 'step failed') return
   const message = `step ${problem.subject} failed without faults: ${problem.details.join('\n    | ')}`

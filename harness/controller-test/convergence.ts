@@ -47,8 +47,8 @@ export class Convergence {
   }
 
   /**
-   * Records the failing step alone once more, waiting as long as the failing run did. Returns whether that
-   * explains the failure, as it does for a controller that is merely slow.
+   * Runs the failing step alone once more, and waits as long as the failing run did. Returns whether the
+   * longer wait explains the failure, as it does for a controller that is merely slow.
    */
   async explains({ steps, problems }: TrialResult): Promise<boolean> {
     const index = steps.length - 1
@@ -90,7 +90,8 @@ export class Convergence {
     const expectation = this.#expectations.get(step)
     const reference = baseline.references[0]?.steps[step] && baseline.oracle(step)
     if (expectation === undefined) return reference
-    // Until the step has had its usual effects, it ends only when the controller is idle.
+    // The differences from the references. They are not reported, but while there are any, the step ends only
+    // when the controller is idle.
     let pending: readonly Problem[] = []
     return {
       watched: new Set(),
@@ -104,7 +105,10 @@ export class Convergence {
     }
   }
 
-  /** Undefined if the controller refuses the step's values, although the apiserver has accepted them. */
+  /**
+   * Runs one step alone on a fresh cluster, and returns the expected state. Undefined if the controller
+   * refuses the step's values, although the apiserver has accepted them.
+   */
   async #record(index: number, lingers = false): Promise<VerdictEvidence | undefined> {
     const { config, runner, references } = this.#baseline
     const steps = config.steps.filter((_, at) => at === 0 || at === index)

@@ -101,7 +101,7 @@ export function gapLines({ coverage, varyingFields }: ControllerTestReport): rea
   ]
 }
 
-/** `crash 3 of 31, lose 0 of 31` */
+/** Such as `crash 3 of 31, lose 0 of 31`: the injected and the planned faults of each kind. */
 export function faultCounts({ coverage }: ControllerTestReport): string {
   return coverage.faults
     .filter(({ planned }) => planned > 0)

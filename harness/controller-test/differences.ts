@@ -57,7 +57,10 @@ export function stateDifferencesOf(
   return [...differences, ...brokenCopies(differences)]
 }
 
-/** Sorted by id. A name that only some references have is random, and joins the group `Kind namespace/*`. */
+/**
+ * Groups the objects of all states by id, in sorted order. A name that only some references have is taken to
+ * be random, and its object joins the group `Kind namespace/*`.
+ */
 export function comparedGroupsOf(
   references: readonly StateSnapshot[],
   actual?: StateSnapshot,
@@ -88,7 +91,7 @@ function brokenCopies(differences: readonly StateDifference[]): readonly StateDi
   return differences
     .map((difference): StateDifference | undefined => {
       const { aspect, expected, found, path } = difference
-      // Which of several pods a status names first is a matter of chance.
+      // Skip status fields, because it is a matter of chance which of several pods a status names first.
       if (aspect !== 'field' || found.length !== 1 || path.startsWith('status.')) return undefined
       const values = expected.map((group) => groupTextAt(group, path))
       if (allEqual(values) || !values.every((value) => token.test(value))) return undefined

@@ -46,7 +46,7 @@ export const exemptions = {
     return isOptional(expected, path) || !isOptional([...expected, found], path)
   },
 
-  /** A map whose keys differ between the references has new ones in every run. */
+  /** If a map's keys differ between the references, every run is expected to have new keys in that map. */
   randomKey: ({ aspect, expected, path }) => {
     const paths = groupFieldPaths(expected)
     if (aspect !== 'field' || paths.includes(path) || summaryPath.test(path)) return false
@@ -55,14 +55,17 @@ export const exemptions = {
   },
 
   /**
-   * Conditions whose types repeat without faults are a log. Only its latest entry on readiness is compared.
+   * A list of conditions in which a type repeats even without faults is a log. Only its latest entry about
+   * readiness is compared.
    */
   conditionLog: ({ expected, path }) => {
     const list = /^.*\.conditions(?=\[)/.exec(path)?.[0]
     return !summaryPath.test(path) && groupValuesAt(expected.flat(), `${list}${historyMark}`).length > 0
   },
 
-  /** Controllers often add a condition only once it is true, so its absence says as much as False. */
+  /**
+   * Controllers often add a condition only once it is true, so an absent condition is equivalent to False.
+   */
   absentCondition: ({ expected: [expected = []], found, path }) => {
     const status = `${/^.*\.conditions\[[^\]]*\]/.exec(path)?.[0]}.status`
     const others = (group: ObjectGroup): string =>
@@ -89,8 +92,8 @@ export const exemptions = {
     ),
 
   /**
-   * Nearly every controller that sees an old spec rolls its objects back and forth, which leaves traces. It
-   * must not delete any of them.
+   * Nearly every controller that sees an old spec changes its objects back and forth, which leaves traces in
+   * them. It must not delete any of the objects, though.
    */
   oldSpec: ({ aspect }, { hasOldSpec }) => hasOldSpec && aspect !== 'deletion',
 
@@ -106,7 +109,10 @@ export const exemptions = {
     /^status\.|^metadata\.annotations\..*(revision|generation)$/i.test(path) &&
     !summaryPath.test(path),
 
-  /** A hash of the controller's inputs may include a generation. In a pod template it would restart pods. */
+  /**
+   * An annotation with a hash of the controller's inputs may include a generation, and so depend on earlier
+   * steps. Such a hash in a pod template is not exempt, because it would restart pods.
+   */
   opaqueAnnotation: ({ expected, found, path }, { isAcrossPaths }) =>
     isAcrossPaths &&
     path.startsWith('metadata.annotations.') &&

@@ -16,7 +16,7 @@ type Run = readonly Perturbation[]
 const reproduceRunsMax = 3
 const shrinkRunsMax = 12
 
-/** Returns the confirming run, or the reason for doubt. */
+/** Returns a run that confirms the failure, or else the reason why the result is inconclusive. */
 export async function confirm(baseline: Baseline, result: TrialResult): Promise<TrialResult | string> {
   const failed = { ...result, injected: result.injected.map((one) => withName(baseline, result, one)) }
   if (isCertain(failed)) return failed
@@ -30,8 +30,8 @@ export async function confirm(baseline: Baseline, result: TrialResult): Promise<
 }
 
 /**
- * Yields the failing run with the fewest faults so far, so that the caller has it if the time ends. The last
- * one is confirmed, and may be larger than the one before it.
+ * Yields the failing run with the fewest faults so far, so that the caller has a result if the time runs out.
+ * The last run yielded is confirmed, and may have more faults than the one before it.
  */
 export async function* minimize(baseline: Baseline, failed: TrialResult): AsyncGenerator<TrialResult> {
   let confirmed = failed
@@ -45,7 +45,10 @@ export async function* minimize(baseline: Baseline, failed: TrialResult): AsyncG
   }
 }
 
-/** An invariant is checked on actual states, so its violation does not depend on waiting long enough. */
+/**
+ * Whether the failure needs no confirmation. An invariant is checked on actual states, so its violation
+ * cannot be the result of a wait that was too short.
+ */
 function isCertain({ problems }: TrialResult): boolean {
   return problems[0]?.type === 'invariant'
 }
@@ -64,7 +67,8 @@ export function labelOf(run: readonly Perturbation[]): string {
 }
 
 /**
- * The likeliest faults are tried alone first. If one of them is the cause, there is nothing left to shrink.
+ * Tries to reproduce the failure. The likeliest faults are tried alone first, because if one of them is the
+ * cause, there is nothing left to shrink.
  */
 async function reproduce(baseline: Baseline, failed: TrialResult): Promise<TrialResult | undefined> {
   const { injected, steps } = failed
@@ -119,7 +123,10 @@ function isAlike(
   return write.verb === verb && write.resource === resource
 }
 
-/** The faults around the first write that a fault-free run makes to an object that is now wrong. */
+/**
+ * The likeliest causes: the faults at or just before the first write that a fault-free run makes to an object
+ * that is now wrong.
+ */
 function suspectsOf(baseline: Baseline, { injected, steps, problems }: TrialResult): Run {
   const step = steps.length - 1
   const subjects = problems.filter(({ type }) => type === problems[0]?.type).map(({ subject }) => subject)

@@ -28,9 +28,9 @@ import { entryChanges, requestWrites, startLine } from './trace-events.ts'
 import type { Problem, TraceEntry } from './types.ts'
 
 const tickMs = 25
-/** A tick that was stretched by a stall of this process counts as no more than this. */
+/** The most that one tick counts for. A stall of this process can make a tick take much longer. */
 const tickMsMax = 100
-/** A measured pause counts as at most this many times the idle time that its ticks add up to. */
+/** A pause that is measured by the clock counts as at most this many times the idle time counted in ticks. */
 const pauseStretchMax = 1.5
 const announcedDelayMsMax = 120_000
 const traceEntriesMax = 20_000
@@ -62,7 +62,10 @@ export interface MonitoredStep extends Omit<StepActivity, 'snapshot' | 'idsByUid
   pauseMs: number
   /** The longest idle time after which an object still changed. */
   lateChangeMs: number
-  /** How far ahead a timestamp in a status has pointed. kopf announces the retry of a handler that way. */
+  /**
+   * How far into the future a timestamp in a status has pointed. The framework kopf announces the retry of a
+   * handler with such a timestamp.
+   */
   announcedDelayMs: number
   /** The reasons for which the controller exited by itself. */
   readonly exits: string[]
@@ -79,7 +82,7 @@ export class Monitor {
   quietMs = 0
   /** Idle time since a compared field changed. A heartbeat's timestamp, for example, does not reset it. */
   stableMs = 0
-  /** Like `stableMs`, but a controller that only notes its retries in a custom resource does not reset it. */
+  /** Like `stableMs`, but it is not reset when the controller only records a retry in a custom resource. */
   stalledMs = 0
   /** Whether the controller has sent a request since it last started. */
   isConnected = false
@@ -190,8 +193,9 @@ export class Monitor {
   }
 
   /**
-   * Undefined unless the cluster is visibly in transition: an object is terminating or has lost its owners,
-   * or a pod will become ready or complete. Otherwise, the longest time that a pod takes to become ready.
+   * If the cluster is visibly in transition, the longest time that one of its pods takes to become ready, and
+   * otherwise undefined. It is in transition if an object is terminating or has lost its owners, or if a pod
+   * will become ready or complete.
    */
   transitionDelayMs(): number | undefined {
     const { objects } = this.#parts.observer
@@ -250,7 +254,8 @@ export class Monitor {
     this.isConnected = true
     this.#append({ type: 'request', request })
     if (!isBookkeeping(resource) && !request.isLock && verb !== 'watch') {
-      // A timer also runs while a busy machine keeps ticks from counting.
+      // Measure the pause by the clock, because the controller's timers keep running while a busy machine
+      // keeps ticks from counting.
       const pauseMs = Math.min(
         request.atMs - this.#lastEventMs,
         pauseStretchMax * Math.min(this.#silentMs, this.quietMs),
@@ -319,7 +324,10 @@ export class Monitor {
       this.step.announcedDelayMs = Math.max(this.step.announcedDelayMs, delayMs)
   }
 
-  /** A flood of output must not displace the faults and the changes. */
+  /**
+   * Appends to the trace. If the trace is full, old output is dropped first, so that a flood of output does
+   * not displace the faults and the changes.
+   */
   #append(entry: TraceEntry): void {
     if (this.trace.push(entry) <= traceEntriesMax) return
     const older = this.trace.splice(0, traceEntriesMax / 2)

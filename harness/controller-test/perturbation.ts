@@ -114,9 +114,10 @@ export function planPerturbations(steps: readonly StepActivity[]): readonly Pert
 }
 
 /**
- * Shows the controller each state that made it delete an object, as soon as that object's name is in use
- * again. A series of deletions shares the view before its first one. A conflict on some other stale object
- * can end a reconciliation early, so one view is repeated with only the custom resources out of date.
+ * Plans stale views that show the controller each state that made it delete an object, once that object's
+ * name is in use again. Consecutive deletions share the view from before the first of them. A conflict on
+ * some other stale object can end a reconcile early, so one view is repeated with only the custom resources
+ * out of date.
  */
 function viewsBeforeDeletions(steps: readonly StepActivity[], viewStep: number): readonly string[] {
   const { writes = [], idsByUid } = steps[viewStep] ?? {}
@@ -153,16 +154,22 @@ function externalEvents({ writes, events }: StepActivity): StepActivity['events'
 }
 
 export interface RunPlan {
-  /** Each injects all perturbations of one kind, the most dangerous first. Most bugs show in these. */
+  /**
+   * Each batch is one run with all perturbations of one kind. The most dangerous kind comes first. Most bugs
+   * show in these runs.
+   */
   readonly batches: readonly (readonly Perturbation[])[]
   /**
-   * Faults in a batch can mask each other, so each is also tried as the only one in its step. Dangerous ones
-   * come first.
+   * Faults in a batch can mask each other, so each fault is also tried as the only one in its step. Dangerous
+   * faults come first.
    */
   readonly singles: readonly Perturbation[]
 }
 
-/** A run's shard depends only on its name, so shards agree even if timing makes their plans differ. */
+/**
+ * Plans this shard's runs. A run's shard depends only on the run's name, so the shards agree on it even if
+ * timing makes their plans differ.
+ */
 export function planRuns(
   perturbations: readonly Perturbation[],
   shard: ControllerTestOptions['shard'],
@@ -217,7 +224,8 @@ export function divide(batch: readonly Perturbation[], count: number): readonly 
 }
 
 /**
- * Only the view of custom resources is old. Such a run is judged by its deletions, and has no other fault.
+ * Whether the perturbation makes only the view of custom resources stale. Such a run is judged only by its
+ * deletions, and has no other fault.
  */
 export function showsOldSpec(one: Perturbation): boolean {
   return one.kind === 'stale' && one.isCustomOnly

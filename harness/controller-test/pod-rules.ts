@@ -34,7 +34,7 @@ export function combinePodRules(all: readonly (DefaultAnnotations | undefined)[]
 /** A simulated container has nothing to start, so waiting for its probes would only cost time. */
 export const defaultPodRules: DefaultAnnotations = () => ({ [`${scriptAnnotationPrefix}probe-delay`]: '0s' })
 
-/** What the kubelet makes of a container. Undefined if an annotation is invalid. */
+/** The script that the simulated kubelet would run for a container. Undefined if an annotation is invalid. */
 export function scriptOf(
   pod: KubeletPod,
   { name, command = ['unknown'], args = [] }: Container,
@@ -73,7 +73,7 @@ function podRulesOf(given: unknown): DefaultAnnotations {
     )
 }
 
-/** Tries the annotation on a pod that has the container which it names. */
+/** Validates an annotation by applying it to a pod that has the container which the annotation names. */
 function validate(key: string, text: string): void {
   const [, name = 'main'] = key.slice(scriptAnnotationPrefix.length).split('.')
   const pod = trusted<KubeletPod>({

@@ -1,6 +1,7 @@
 /**
- * Tells a fault-free run how long to wait in a step that another such run has finished. The later run can
- * move on as soon as it has the same state, and must wait long if the difference looks like a race.
+ * Tells a fault-free run how long to wait in a step that an earlier fault-free run has finished. The later
+ * run can move on as soon as it has the same state. If its state differs in a way that looks like a race, it
+ * must wait for a long time.
  */
 import { stateDifferencesOf } from './differences.ts'
 import type { Monitor } from './monitor.ts'
@@ -17,7 +18,10 @@ export class Precedents {
   readonly #varying = new Set<string>()
   readonly #judged = new WeakMap<StateSnapshot, Map<number, Likeness>>()
   readonly #patienceMs: number
-  /** Set after two earlier runs. Before that it is not known what varies, so steps may not end early. */
+  /**
+   * Whether a step may end early. That takes two earlier runs, because one run does not show which fields
+   * vary.
+   */
   readonly #mayHurry: boolean
 
   constructor(earlier: readonly TrialResult[], patienceMs: number) {

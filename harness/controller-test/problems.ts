@@ -22,7 +22,10 @@ export class KnownProblems {
     this.#keys.clear()
   }
 
-  /** Also removes the known fields of an object that differs in new ones too. */
+  /**
+   * Removes the known problems that a run can go on after. If an object differs in both known and new fields,
+   * only the new fields are kept.
+   */
   withoutHarmless(problems: readonly Problem[]): readonly Problem[] {
     return problems
       .map((problem) => {
@@ -64,7 +67,10 @@ function pathsOf({ type, details, fields = [] }: Problem): readonly string[] {
   return fields
 }
 
-/** A dot can also be part of a key, so a path is cut only at a list item or after its first field. */
+/**
+ * Shortens field paths to their parents, so that fewer `ignore` rules cover them. A dot can also be part of a
+ * key, so a path is cut only at a list item or after its first field.
+ */
 function shortened(paths: readonly string[]): readonly string[] {
   const cuts = [/^.*\.conditions\[[^\]]*\]/, /^[^[]*\[[^\]]*\]/, /^metadata\.\w+|^\w+/]
   let result = paths

@@ -9,7 +9,7 @@ const shrinkingShare = 0.25
 const hopelessShare = 0.25
 const margin = 1.25
 
-/** The rest of the time cannot lead to a verdict. */
+/** Thrown when the remaining time is too short to reach a verdict. */
 export class TimeShortage extends Error {}
 
 export class SearchProgress {
@@ -85,7 +85,7 @@ export class SearchProgress {
       .perturbations()
       .filter(({ id, kind }) => kind === 'crash' && !this.attempted.has(id))
     const crashMs = (this.#firstRunMs ?? 0) / (this.attempted.size || 1) / this.#jobs
-    // Until a run with crashes has been timed, it is taken to last twice as long as one without.
+    // Until a run with crashes has been timed, assume that it takes twice as long as a fault-free run.
     const recordedStepsMs = Math.max((references.length < 2 ? 3 : 2) * runMs, crashes.length * crashMs)
     const wholeRunMs = (runMs * (lastGoodStep + 1)) / (lastRecordedStep + 1)
     const laterStepsMs = lastRecordedStep < lastGoodStep ? (this.#jobs > 1 ? 3 : 4) * wholeRunMs : 0

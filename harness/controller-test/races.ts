@@ -1,6 +1,7 @@
 /**
- * Finds the differences between two identical runs that chance cannot excuse. A controller may draw names,
- * secrets, times and ports at random, so a field counts only if the inputs are known to determine it.
+ * Finds the differences between two identical runs that intended randomness cannot explain. A controller may
+ * draw names, secrets, times and ports at random, so a field counts only if the inputs are known to determine
+ * it.
  */
 import { allEqual, type StateDifference, groupTextAt, groupValuesAt } from './differences.ts'
 import { summaryPath } from './exemptions.ts'
@@ -26,7 +27,7 @@ function isCopyInOneRun(
   [first, ...others]: readonly StateSnapshot[],
 ): boolean {
   const values = [...expected, found].map((group) => groupTextAt(group, path))
-  // The path may have a random key.
+  // Ignore a field that one run lacks, because its path may contain a random key.
   if (values.includes('')) return false
   const isCommon = (id: string, source: string, input: string): boolean =>
     others.every(({ objects }) => objects.some((one) => one.id === id && one.fields[source] === input))
@@ -35,7 +36,7 @@ function isCopyInOneRun(
       isCustom &&
       Object.entries(fields).some(
         ([source, input]) =>
-          // A controller may choose any item of a list, such as a zone.
+          // Leave out lists, because a controller may choose any item of a list, such as a zone.
           /^spec\.[^[]*$/.test(source) &&
           new Set(values.map((value) => isCopy({ path, value }, { source, input }))).size > 1 &&
           isCommon(id, source, input),
@@ -43,7 +44,10 @@ function isCopyInOneRun(
   )
 }
 
-/** Numbers and booleans are often equal by chance, so their fields must have the same name too. */
+/**
+ * Whether `value` is a copy of the input, or contains it. Numbers and booleans are often equal by chance, so
+ * their fields must have the same name too.
+ */
 function isCopy(
   { path, value }: Record<'path' | 'value', string>,
   { source, input }: Record<'source' | 'input', string>,

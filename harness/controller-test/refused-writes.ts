@@ -1,5 +1,6 @@
 /**
- * Finds the writes that the apiserver refused in a fault-free run, and that the controller never made good.
+ * Finds the writes that the apiserver refused in a fault-free run, and that the controller never repeated
+ * successfully.
  */
 import type { ClientRequest } from '../../cluster/library/clients/types.ts'
 import { isWrite } from './report-text.ts'
@@ -43,7 +44,10 @@ function isRefusal({ status, error = '' }: ClientRequest): boolean {
   return status >= 400 && status < 500 && !expectedStatuses.includes(status) && !isLate
 }
 
-/** A plural may change the last letter of its kind, as in `networkpolicies`. */
+/**
+ * Whether the request's resource is the plural of `kind`. A plural may change the last letter of its kind, as
+ * in `networkpolicies`.
+ */
 function isOfKind({ resource }: ClientRequest, kind: string): boolean {
   const stem = kind.toLowerCase().slice(0, -1)
   return resource.startsWith(stem) && /^.{1,3}(\/|$)/.test(resource.slice(stem.length))

@@ -1,4 +1,4 @@
-/** The result as JUnit XML: a test case for each finding, each doubt and each kind of fault. */
+/** The result as JUnit XML: a test case for each finding, each inconclusive reason and each kind of fault. */
 import { html as xml } from '../../lib/platform/encoding/markup.ts'
 import { gapLines } from './coverage.ts'
 import { findingText, problemTitle } from './report-text.ts'

@@ -71,7 +71,7 @@ export function plural(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`
 }
 
-/** `a, b ×2` */
+/** Joins names and counts their repetitions, as in `a, b ×2`. */
 export function describeCounts(names: readonly string[]): string {
   const counts = new Map<string, number>()
   for (const name of names) counts.set(name, (counts.get(name) ?? 0) + 1)
@@ -157,7 +157,10 @@ function truncated(lines: readonly string[], countMax: number): readonly string[
     : [...lines.slice(0, countMax), `… ${lines.length - countMax} more`]
 }
 
-/** A long value is shown from just before the place where it departs from its counterpart in the diff. */
+/**
+ * Clips a long line of a diff, so that its value is shown from just before the first difference from its
+ * counterpart.
+ */
 function clipped(line: string, diff: readonly string[]): string {
   if (line.length <= shownMax.columns) return line
   const [label = ''] = /^[-+] .+?: /.exec(line) ?? []

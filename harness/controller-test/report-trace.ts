@@ -101,7 +101,7 @@ function findingsOf(finding: Finding, { events }: Trace): Trace['findings'] {
     const own = changes.filter(({ process }) =>
       name.endsWith('*') ? process.startsWith(name.slice(0, -1)) : process === name,
     )
-    // A missing object has no changes, so the controller's other writes tell its story.
+    // Also show the controller's last writes, because a missing object has no changes of its own.
     const written = changes.filter(({ request }) => request).slice(-3)
     return {
       ...{ atMs, title: type, message: subject, rule: rules[type], calls: [], entries: [] },

@@ -16,7 +16,7 @@ export interface Confirmed {
 
 /**
  * A failure is first `unconfirmed`. If it can be reproduced it becomes `confirmed`, and after shrinking one
- * of the `findings`. Otherwise it becomes a doubt: a reason why the result cannot be `held`.
+ * of the `findings`. Otherwise it becomes one of the `inconclusiveReasons`, and the result cannot be `held`.
  */
 export class Results {
   /** The titles of the failures under investigation. */

@@ -1,4 +1,6 @@
-/** Describes what the controller does without faults, and what in that would weaken the test. */
+/**
+ * Describes what the controller does without faults, and which parts of that behaviour would weaken the test.
+ */
 import type { ClientRequest } from '../../cluster/library/clients/types.ts'
 import type { Baseline } from './baseline.ts'
 import type { Config } from './config.ts'
@@ -17,7 +19,10 @@ export interface Review {
   readonly isTestable: boolean
   /** Whether a write was refused, so that the fault-free runs do not show what the controller intends. */
   readonly isBroken: boolean
-  /** Why the controller's work stays unfinished, so that paths to a state cannot be compared. */
+  /**
+   * The reason why the controller's work stays unfinished, if it does. States that were reached by different
+   * steps then cannot be compared.
+   */
   readonly obstacle: string | false
 }
 
@@ -113,7 +118,10 @@ export function describeOutline(
     results.notes.add('no bad value was found that the samples may have, so recovery was not tested')
 }
 
-/** Kubernetes may or may not see a pod template that the controller replaces at once. */
+/**
+ * Whether the object records a pod template. The number of such objects may vary, because Kubernetes may or
+ * may not see a template that the controller replaces at once.
+ */
 function isRevision(id: string): boolean {
   return /^(ControllerRevision|ReplicaSet) /.test(id)
 }

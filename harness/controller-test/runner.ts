@@ -153,7 +153,8 @@ export class Runner {
       trial = new ControllerTrial(config, plan, parts)
       cleanups.push(this.#keepIfCutShort(trial))
       result = await trial.run(cluster, async ({ writes }) => {
-        // A snapshot omits Leases. A lock in a ConfigMap or an Endpoints would stay held in later runs.
+        // Take no snapshot if the controller holds a lock in a ConfigMap or an Endpoints, which would stay
+        // held in later runs. A Lease does no harm, because snapshots omit Leases.
         const isUseful = project && plan.isCold && writes.length > 0 && !observer.objects.some(isLock)
         if (isUseful) this.#initialized ??= await openSnapshot(await cluster.snapshot())
       })
@@ -233,7 +234,8 @@ async function placementOf({
   const servedPorts = project?.routes.map(({ targetPort }) => targetPort) ?? []
   const isExclusive =
     !hasNetwork && (servedPorts.length > 0 || Boolean(ports ?? livenessProbe ?? readinessProbe))
-  // A run is idle most of the time. Runs that reach no server outside their cluster cannot affect each other.
+  // Run in parallel by default if the runs can reach no server outside their clusters, and so cannot affect
+  // each other. A run is idle most of the time.
   const defaultJobs =
     project && hasNetwork && !hasStubs ? Math.min(4, Math.max(2, availableParallelism())) : 1
   const namespaces = problem ? 'none' : hasNetwork ? 'mounts and network' : 'mounts'
@@ -249,7 +251,10 @@ async function placementOf({
   }
 }
 
-/** A relay accepts any connection, so only a handshake shows that the server behind it is up. */
+/**
+ * Whether a TLS handshake succeeds. A relay accepts any connection, so only a handshake shows that the server
+ * behind it is up.
+ */
 function acceptsTls(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({

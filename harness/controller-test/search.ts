@@ -41,7 +41,7 @@ import { referenceVariationsOf } from './verdict.ts'
 
 type Run = readonly Perturbation[]
 
-/** Fault-free runs that may be added to tell a race from a step that ended too early. */
+/** How many fault-free runs may be added to tell a race from a step that ended too early. */
 const raceRunsMax = 3
 
 /** The scenario cannot be run. The report has the run that showed this. */
@@ -90,7 +90,7 @@ class Search {
   /** Set at the first finding, unless the user has asked for `keepGoing`. */
   #isStopped = false
   #reportedLines = 0
-  /** The last step that a finished run with faults was to reach. */
+  /** The last step that had been recorded when the latest run with faults finished. */
   #testedStep = -1
 
   constructor(baseline: Baseline, results: Results, clock: Clock) {
@@ -141,7 +141,8 @@ class Search {
   }
 
   /**
-   * The wrong state of a run that was cut short is only a note: the controller might still have repaired it.
+   * Reports the runs that were cut short. A wrong state in such a run is only a note, because the controller
+   * might still have repaired it.
    */
   #noteUnfinishedRuns(): void {
     const { runner } = this.#baseline
@@ -194,12 +195,12 @@ class Search {
       if (!goesOn) return shrinkAll(baseline, this.#results)
     }
     const review = await this.#record(lastGoodStep)
-    // Paths cannot be compared while pods are held: a held Job outlives a change that would have prevented
-    // it.
+    // States that were reached by different steps cannot be compared while pods are held. For example, a held
+    // Job survives a change that would have prevented its creation.
     const { holdsPods, holdsJobs } = this.#outline ?? {}
     const hold = (holdsPods && 'the pods are kept unready') || (holdsJobs && 'the Jobs are kept running')
-    // A run with a refused write is no reference for faults, but its states can still depend on their
-    // history.
+    // A run with a refused write cannot serve as a reference for faults, but it can still show that a state
+    // depends on earlier steps.
     if (review?.isBroken) await this.#checkPaths(hold || review.obstacle)
     else if (review) await this.#explore(hold || review.obstacle)
     await shrinkAll(baseline, this.#results)
@@ -274,7 +275,8 @@ class Search {
 
   /**
    * Returns whether fault-free runs have newly shown a race in the step. A run may merely have ended before
-   * the controller's next poll, so it takes two that have both waited.
+   * the controller's next poll, so a race counts only between two runs that have both waited for
+   * `patienceMs`.
    */
   async #checkRace(step: number): Promise<boolean> {
     const baseline = this.#baseline
@@ -284,7 +286,8 @@ class Search {
     const title = `${findingTitleOf(baseline.findingOf(seen))} (${seen.problems[0]?.details.join(', ')})`
     this.#results.unconfirmed.add(title)
     const isLate = (): boolean => baseline.lateChangeMs(step) > this.#config.settleMs
-    // A race may depend on how soon a step follows the one before it, so both paces are tried.
+    // A race may depend on how soon a step follows the one before it, so alternate between hurried and
+    // unhurried runs.
     for (let count = 0; count < raceRunsMax && !baseline.race(step, patienceMs) && !isLate(); count += 1)
       await baseline.control(step, patienceMs, { isUnhurried: count % 2 === 0 })
     this.#results.unconfirmed.delete(title)
@@ -295,7 +298,7 @@ class Search {
       this.#results.inconclusiveReasons.add(
         `fault-free runs disagree: ${title}; ${baseline.settleAdvice(step)}`,
       )
-    // Every further run would be judged by a state that was not final.
+    // Stop, because every further run would be judged against a state that was not final.
     if (!race && isLate()) this.#isStopped = !this.#config.keepGoing
     // Later runs must not report this race again.
     baseline.known.add(seen.problems)
@@ -388,7 +391,10 @@ class Search {
     await Promise.all(Array.from({ length: this.#baseline.runner.placement.jobs }, work))
   }
 
-  /** Repeats a run that led to a finding, so that the run can get past that finding to its later faults. */
+  /**
+   * Performs a run with faults. If the run leads to a finding, it is repeated, so that it can get past that
+   * finding to its later faults.
+   */
   async #try(label: string, run: Run, lastStep?: number): Promise<{ durationMs: number; unreached: Run }> {
     for (;;) {
       const startMs = this.#progress.elapsedMs

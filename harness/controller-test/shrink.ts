@@ -13,7 +13,7 @@ import { type Outline, smallerOutlines, stepFiles, withSteps } from './samples/o
 /** A finding stays in `confirmed` until it is reported, so that it counts even if the test ends first. */
 export async function shrinkAll(baseline: Baseline, results: Results): Promise<void> {
   const { known, confirmed } = results
-  // A shrunk run must show its finding again, so only the findings that are already reported stay known.
+  // A shrunk run must show its finding again, so treat only the findings that are already reported as known.
   known.clear()
   for (const { problems } of results.findings) known.add(problems)
   for (let next = confirmed[0]; next; next = confirmed[0]) {
@@ -66,7 +66,10 @@ function isInFirstStep({ step }: Finding): boolean {
   return !/^[2-9]/.test(step)
 }
 
-/** Undefined if `outline` lacks a step that the finding needs. */
+/**
+ * Runs a smaller outline with the finding's faults, and returns what that run shows. Undefined if `outline`
+ * lacks a step that the finding needs, or has a problem even without those faults.
+ */
 async function attempt(original: Baseline, outline: Outline, finding: Finding): Promise<Finding | undefined> {
   const { config, runner, known } = original
   const steps = withStartup(stepsOfFiles(stepFiles(outline)))

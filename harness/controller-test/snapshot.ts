@@ -54,7 +54,9 @@ const ignoredPaths =
   /^(apiVersion|kind|metadata\.(uid|name|namespace|generateName))$|\.conditions\[[^\]]*\]\.(message|last\w+Time)$|^(spec|status)\.(.+\.)?resourceVersion$/
 /** The number of generations depends on timing, so only its relation to `metadata.generation` is compared. */
 const observedGenerationPath = /^status\.(.+\.)?observedGeneration$/
-/** Appended to the path of conditions that are a log. */
+/**
+ * A marker that is appended to the path of a list of conditions if the list is a log, in which types repeat.
+ */
 export const historyMark = '[<a type repeats>]'
 const cachedMax = 5000
 const placeholders: readonly (readonly [RegExp, string])[] = [
@@ -200,7 +202,10 @@ function withHashedSecrets(object: object): object {
   return { ...object, data: Object.fromEntries(hashes) }
 }
 
-/** Some controllers append a condition for each change, so that types repeat and old entries stay True. */
+/**
+ * Whether a list of conditions is a log. Some controllers append a condition for each change, so that types
+ * repeat and old entries stay True.
+ */
 function isHistory(value: unknown, path: string): boolean {
   if (!isArray(value) || !path.endsWith('.conditions')) return false
   return new Set(value.map((item, index) => fieldOf(item, 'type') ?? index)).size < value.length

@@ -18,7 +18,10 @@ import { differenceOf, isResourceOf, preconditionsOf } from '../report/object-ev
 import { isWrite, requestText } from './report-text.ts'
 import type { TraceEntry } from './types.ts'
 
-/** The whole objects stay out of a `TraceEntry`, which users print, because they may be Secrets. */
+/**
+ * The change behind each trace entry. It is kept outside the entry, because users print entries and an object
+ * may be a Secret.
+ */
 export const entryChanges = new WeakMap<TraceEntry, ObservedChange>()
 export const requestWrites = new WeakMap<ClientRequest, ObservedWrite & SentWrite>()
 
@@ -110,7 +113,10 @@ function isCauseOf(
   )
 }
 
-/** Other clients do not pass the proxy, so only an object's managed fields can name them. */
+/**
+ * Names the author of another client's change. Other clients do not use the proxy, so only the object's
+ * managed fields can identify them.
+ */
 function managerOf({ object, previous }: ObservedChange): string {
   const changed = object.metadata.managedFields?.filter(
     (entry) => !previous?.metadata.managedFields?.some((old) => deepEqual(old, entry)),

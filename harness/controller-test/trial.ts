@@ -17,10 +17,16 @@ const exitsMax = 4
 const pollMs = 50
 /** client-go waits up to this long before it lists again, if its watches keep failing. */
 const relistDelayMsMax = 60_000
-/** This many changes to one object show a loop: at any time, or once the step has timed out. */
+/**
+ * This many changes to one object count as a loop: `immediate` at any time, and `atTimeout` once the step has
+ * timed out.
+ */
 const churnMax = { immediate: 1000, atTimeout: 20 }
 
-/** The part of the settle time for which the expected state must last. After a fault, a retry may follow. */
+/**
+ * The part of the settle time for which the expected state must last. It is larger after a fault, because a
+ * retry may still follow.
+ */
 const holdShare = { perturbed: 1 / 8, faultFree: 1 / 20 }
 
 export interface TrialPlan {
@@ -32,7 +38,7 @@ export interface TrialPlan {
   readonly recoveryMs?: number
   readonly lastStep?: number
   readonly omittedStep?: number
-  /** Runs the controller's first start, although a snapshot of its outcome may exist. */
+  /** Runs the controller's first start, even if there is a snapshot of the cluster after that start. */
   readonly isCold?: boolean
   /** For a step without an oracle: how long its present state must last. Undefined means until it is idle. */
   readonly waitMs?: (step: number, monitor: Monitor) => number | undefined
@@ -124,8 +130,8 @@ export class ControllerTrial {
 
   /** How much longer than usual the controller may take to recover. */
   get #graceMs(): number {
-    // A new process may put off what it sees before its election for the duration of the Lease, as Kueue
-    // does.
+    // A restarted controller may defer the events that it saw before its election for the duration of the
+    // Lease, as Kueue does.
     const hasRestarted = this.#injected.some(({ kind }) => kind === 'crash' || kind === 'stale')
     const electionMs = hasRestarted ? this.#monitor.leaseDurationMs() : 0
     return Math.max(this.#monitor.step.announcedDelayMs, this.#relistDelayMs, electionMs)
@@ -173,8 +179,8 @@ export class ControllerTrial {
     this.#stepIndex = index
     this.#monitor.beginStep(step.name)
     if (index === this.#plan.omittedStep) return
-    // What a controller misses in a short downtime depends on the machine's speed. A single fault is what
-    // a user replays, so its downtime is long enough to be reproducible.
+    // What a controller misses in a short downtime depends on the machine's speed. A user replays a single
+    // fault, so give a single fault a downtime that is long enough to be reproducible.
     controller.downtimeMs = own.length === 1 ? this.#config.settleMs : undefined
     for (const perturbation of own) this.#arm(perturbation)
     if (index === 0) await controller.start()
@@ -201,7 +207,10 @@ export class ControllerTrial {
     }
   }
 
-  /** Runs alongside the waits, because a script may itself wait for the controller. */
+  /**
+   * Performs the step's action. It runs concurrently with the waits for the controller, because a script may
+   * itself wait for the controller.
+   */
   async #act(cluster: Cluster, step: PreparedStep, isAfterSkip: boolean): Promise<void> {
     this.#isActing = true
     try {
@@ -212,7 +221,8 @@ export class ControllerTrial {
       if (!this.#isOver) await step.run(cluster, this.#ended.signal)
       await this.#poll(() => step.unmet?.(observer.state))
     } catch (error) {
-      // A step cannot be skipped if the next one depends on its result.
+      // A failure after a skipped step is not a problem: this step depends on the skipped one's result, so
+      // end the run.
       if (isAfterSkip) {
         this.#armed.clear()
         this.#ended.abort()
@@ -279,8 +289,9 @@ export class ControllerTrial {
   }
 
   /**
-   * A starting controller may pause before each list, as client-go's rate limit makes it do. The wait is
-   * bounded, because it may start some informers only on demand.
+   * Waits until the controller watches all `resources`. A starting controller may pause before each list,
+   * because of client-go's rate limit. The wait is bounded, because the controller may start some informers
+   * only on demand.
    */
   async #awaitWatches(resources: ReadonlySet<string>): Promise<void> {
     let waitedMs = 0
@@ -318,7 +329,8 @@ export class ControllerTrial {
     const wrongObjects = (): readonly Problem[] =>
       oracle.withoutKnown(oracle.compare(monitor.snapshot())).filter(({ type }) => type !== 'different')
     await this.#until(() => {
-      // A controller that notes each of its futile retries never comes to rest.
+      // A controller that records each of its failed retries never becomes idle, so judge it once nothing
+      // else has changed for a long time.
       const stalledMsMax = Math.max(this.#config.timeoutMs, recoveryMs + this.#graceMs)
       if (
         !this.#isActing &&
@@ -374,7 +386,7 @@ export class ControllerTrial {
       this.#checkHealth()
       if (this.#isOver || (this.#parts.controller.isRunning && isDone(tickMs))) return
       waitedMs += tickMs
-      // Each fault causes work of its own, so the limits start again.
+      // Each fault causes work of its own, so restart the timeout and the count of changes.
       if (this.#injected.length > injectedCount) {
         injectedCount = this.#injected.length
         waitedMs = 0

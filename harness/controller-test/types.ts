@@ -30,13 +30,16 @@ export interface ControllerTestOptions extends Pick<ClusterOptions, 'kubernetesV
   /** Files of values for the Helm charts in `manifests`. */
   readonly values?: readonly string[]
   /**
-   * The Deployment in `manifests` whose place a command takes. Found automatically if they were rendered, or
-   * with `samples`.
+   * The Deployment in `manifests` that a command replaces. It is found automatically if the manifests were
+   * rendered by Kustomize or Helm, or if the test has `samples`.
    */
   readonly deployment?: string
   /** Leaves the command in the machine's network instead of giving it one of its own. */
   readonly hostNetwork?: boolean
-  /** Ports on 127.0.0.1, by the port of a pod or Service that each stands for. */
+  /**
+   * Servers that stand in for pods and Services. Each key is a port that the controller dials, and its value
+   * is a port on 127.0.0.1.
+   */
   readonly stubs?: Readonly<Record<number, number>>
   /**
    * Scripts simulated pods, or names a YAML file that does. A rule has a label `selector`, and settings such
@@ -61,7 +64,10 @@ export interface ControllerTestOptions extends Pick<ClusterOptions, 'kubernetesV
   readonly keepGoing?: boolean
   /** Ends the test after this much real time. Default: no limit. */
   readonly timeMs?: number
-  /** Runs at a time. Default: 1, or 2 to 4 in place of a Deployment if no outside server can be reached. */
+  /**
+   * The number of runs at a time. Default: 1, or 2 to 4 if a command replaces a Deployment and can reach no
+   * outside server.
+   */
   readonly jobs?: number
   /** Performs one part of the runs. `index` starts at 1. */
   readonly shard?: { readonly index: number; readonly count: number }
@@ -75,7 +81,7 @@ export interface ControllerTestOptions extends Pick<ClusterOptions, 'kubernetesV
   readonly onProgress?: (progress: ControllerTestProgress) => void
 }
 
-/** Generates the scenario. */
+/** The options of a test whose scenario is generated from sample objects. */
 export interface SampleTestOptions extends Omit<ControllerTestOptions, 'scenario'> {
   /** Custom resources, read like `manifests`. */
   readonly samples: readonly Manifest[]
@@ -151,7 +157,7 @@ export interface ControllerTestCoverage {
     readonly injected: number
     readonly reason?: string
   }[]
-  /** In addition to `varyingFields`. */
+  /** What else was left out of the comparisons, in addition to `varyingFields`. */
   readonly notCompared: readonly string[]
 }
 

@@ -24,7 +24,10 @@ export interface UnfinishedRun {
 
 const linesMax = 4
 
-/** A controller may give up on a write that a fault has failed, but it must then be able to start again. */
+/**
+ * Whether the controller exits more often than the faults explain. It may exit when a fault makes a write
+ * fail, but it must then be able to start again.
+ */
 export function keepsExiting({ exits, injected }: UnfinishedRun): boolean {
   return exits.length > 1 + injected.filter(({ kind }) => kind !== 'crash').length
 }

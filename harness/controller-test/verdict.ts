@@ -1,5 +1,6 @@
 /**
- * Judges the state after one step, as a pure function of recorded runs: its differences, less the exemptions.
+ * Judges the state after one step, as a pure function of recorded runs. The problems are the state's
+ * differences from the references, except those that an exemption covers.
  */
 import { trusted } from '../../lib/api/meta/json.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
@@ -50,9 +51,13 @@ export function trialVerdictOf(evidence: VerdictEvidence, actual: StateSnapshot)
   }
 }
 
-/** Identical runs must not settle with different specs, or with a custom resource in different phases. */
+/**
+ * Finds the races between identical runs. They must not settle with different specs, or with a custom
+ * resource in different phases.
+ */
 export function racesOf(evidence: VerdictEvidence, actual: StateSnapshot): readonly Problem[] {
-  // How far a controller gets that cannot reach its pods depends on when its connections time out.
+  // If a controller cannot reach its pods, its progress depends on when its connections time out, so no
+  // difference counts.
   if (evidence.lacksStub) return []
   return judge(evidence, actual)
     .filter((difference) => !difference.exemption && isRace(difference, [...evidence.references, actual]))

@@ -45,7 +45,7 @@ export function describeEntries(entries: readonly KeyEntry[]): string {
   return `[${listed.join(' ')}${more > 0 ? ` and ${more} more` : ''}]`
 }
 
-/** With all its fields. */
+/** Describes an entry with all its fields. */
 export function describeEntry(entry: KeyEntry | undefined): string {
   if (!entry) return 'nothing'
   const { key, value, modRevision, createRevision, version, lease } = entry

@@ -17,7 +17,10 @@ import {
 import type { ModelOperation } from './model-operation.ts'
 import type { StoreSession } from './store-session.ts'
 
-/** For every other error the store guarantees that nothing was written, and the checkers verify that. */
+/**
+ * The errors after which a write's outcome is unknown. For every other error the store guarantees that
+ * nothing was written, and the checkers verify that guarantee.
+ */
 export const uncertain: ReadonlySet<StoreErrorCode> = new Set(['unknown-outcome', 'timeout', 'closed'])
 const pending: HistoryOutcome = { type: 'unknown', code: 'pending' }
 

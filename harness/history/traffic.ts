@@ -36,7 +36,7 @@ export interface TrafficClient {
 }
 
 const registerCount = 6
-/** Clients move to new lists as serials increase, which bounds list length. */
+/** Clients move on to a new list after this many serial numbers, which bounds the length of a list. */
 const serialsPerList = 40
 const listsInUse = 3
 
@@ -130,7 +130,7 @@ async function append(actor: TrafficClient): Promise<void> {
   })
 }
 
-/** Sometimes starts at a future revision. */
+/** Replaces the client's watch. The new watch sometimes starts at a future revision. */
 function watch(actor: TrafficClient): void {
   actor.watch(someKeys(actor), actor.pastRevision() + pick(actor.random, [0, 0, 0, 30]))
 }

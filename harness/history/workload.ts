@@ -42,15 +42,15 @@ interface WorkloadOptions {
   /** The clients act only in this period. Default: always. */
   readonly clientsFromMs?: number | undefined
   readonly clientsUntilMs?: number | undefined
-  /** Must be empty. Default `/check/`. */
+  /** The prefix of all keys, under which the store must have no keys yet. Default `/check/`. */
   readonly prefix?: string
   /** Default: all. */
   readonly traffic?: readonly TrafficKind[]
   /** Interval between compactions of the whole store. Default: never. */
   readonly compactEveryMs?: number | undefined
   /**
-   * Adds a read-only client per member with this interval. On an isolated leader, the other clients would
-   * all block in writes.
+   * Adds a read-only client for each member, which reads at this interval. The other clients would all be
+   * blocked in writes on an isolated leader.
    */
   readonly readEveryMs?: number
   /** How those clients read. Default `linearizable`. */
@@ -129,7 +129,7 @@ export class StoreWorkload {
     this.#watchers.run('witness', (signal) => this.#witness(witness, signal))
   }
 
-  /** One more recorded write. Undefined unless it was acknowledged. */
+  /** Sends and records one additional write through `member`. Undefined unless the write was acknowledged. */
   async writeAt(member: string, timeoutMs?: number): Promise<OkOutcome | undefined> {
     if (this.#startRevision === 0) return undefined
     const put = steps({ type: 'put', key: 'probe', value: `v${this.#nextSerial()}` })
@@ -214,7 +214,8 @@ export class StoreWorkload {
     const { revision } = this.#recorder
     const everything: HistoryRequest = { type: 'local-read', get: { type: 'get', ...allKeys }, revision }
     for (const [name, witness] of this.#witnesses) {
-      // A client cannot find a cluster from which all of its endpoints have been removed.
+      // Skip a witness whose endpoints have all been removed from the cluster, because it cannot find the
+      // cluster any more.
       const endpoints = name === undefined ? this.#options.members : [name]
       if (!endpoints.some((each) => members.includes(each))) continue
       const member = name ?? 'any member'

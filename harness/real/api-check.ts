@@ -201,7 +201,7 @@ class ApiCheck {
         ? undefined
         : (users.findProblem() ?? findWork(this.#witness.objects, components, clock.wallMs()))
     const problem = await this.#waitFor(convergeMsMax, findProblem)
-    // Pods may also be held up by a lack of capacity or by the machine's speed.
+    // This is not a violation, because pods may also be held up by a lack of capacity or by a slow machine.
     if (problem)
       this.#inconclusiveReasons.push(
         `the cluster did not converge within ${convergeMsMax / 1000} s: ${problem}`,
@@ -219,7 +219,8 @@ class ApiCheck {
       const isLate = second * 1000 > timeMs
       if (isLate && !isInjecting()) break
       if (clock.monotonicMs() + pollMs < startMs + second * 1000) continue
-      // On a slow machine the faults outlast the planned actions, and must not hit an idle cluster.
+      // On a slow machine the faults outlast the planned actions. Generate more requests, so that no fault
+      // hits an idle cluster.
       const actions = isLate
         ? requestsOf({ ...this.#plan, timeMs: 1000, seed: seed + second })
         : planned.filter(({ atMs }) => Math.floor(Math.min(atMs, timeMs) / 1000) === second)

@@ -42,9 +42,9 @@ const readyWaitMs = 60_000
 const pollMs = 100
 
 /**
- * In the first round, which always completes, each family hits each kind of process, and a whole machine,
- * until the work has resumed. A later fault lasts up to half of the remaining time. Returns the reasons why
- * the run is inconclusive.
+ * Injects faults in rounds, and returns the reasons why the run is inconclusive. In the first round, which
+ * always completes, each family hits each kind of process and a whole machine, and each fault lasts until the
+ * work has resumed. A later fault lasts up to half of the remaining time.
  */
 export async function injectApiFaults(options: ApiFaultOptions): Promise<readonly string[]> {
   const { clock, random, families, endMs, signal } = options

@@ -16,7 +16,7 @@ interface PlayerParts extends Omit<SequenceParts, 'onChange'> {
 
 /** How long a fault waits for a successful write and for its target to be available. */
 const recoveryMsMax = 10_000
-/** No sequence begins later than this after the planned end. */
+/** How long after the planned end a sequence may still begin. */
 const overtimeMsMax = 60_000
 const pollMs = 20
 
@@ -50,7 +50,8 @@ export class FaultPlayer {
     const random = fitted(rest, endMs - this.#parts.clock.monotonicMs())
     this.playedCount += rest.length - random.length
     const misses = await this.#playSchedule(random)
-    // By chance, a random fault can aim at a member that another one has stopped.
+    // Report misses only if all random faults missed. By chance, one fault can target a member that another
+    // has stopped.
     if (misses.length === random.length) this.misses.push(...misses)
   }
 

@@ -102,14 +102,14 @@ class OwnMembers implements CheckSubject {
     const secret = (bytes: number): string => toHex(platform.crypto.randomBytes(bytes))
     this.members = Array.from({ length: count }, (_, index) => `m${index + 1}`)
     this.title = `new ${program} members ${this.members.join(' ')} ${hasNamespaces ? 'in network namespaces' : 'on loopback'}`
-    // The check does not compact etcd, which as the control must show no known bug. Version 3.4.23 drops
-    // a delete from a watch that starts at the compact revision.
+    // The check does not compact etcd, because etcd is the control and must show no known bug. Version 3.4.23
+    // drops a delete from a watch that starts at the compact revision.
     this.isCompacted = program === 'skedia'
     this.hasExactTerms = program === 'skedia'
     this.#platform = platform
     this.#options = options
     this.#dir = `${shell.env['TMPDIR'] ?? '/tmp'}/skedia-check-${secret(6)}`
-    // libfaketime would shift the times in a member's record.
+    // Record no elections if libfaketime is used, because it would shift the times in a member's record.
     const isRecorded =
       program === 'skedia' && !(options.families.includes('clock') && findFakeTime(platform.files))
     this.electionsDir = isRecorded ? `${this.#dir}/elections` : undefined
@@ -240,7 +240,7 @@ class OwnMembers implements CheckSubject {
     const { shell } = this.#options
     const { disk, time } = this.#member(name)
     const index = this.members.indexOf(name)
-    // Variables such as ETCD_NAME would configure the member.
+    // Pass on only these variables, because others such as ETCD_NAME would configure the member.
     const variables = ['PATH', 'SKEDIA_DIST', 'SKEDIA_RAFT_TRACE'].map(
       (key) => `${key}=${shell.env[key] ?? ''}`,
     )

@@ -1,7 +1,7 @@
 /**
- * Plans the faults of a check on real processes, in three phases. In the first round each family hits the
- * leader without overlap, unless a sequence will do the same. As many of `sequences.ts` follow as fit. Random
- * faults fill the rest of the time; they have any target and may overlap.
+ * Plans the faults of a check on real processes, in three phases. In the first round, each family hits the
+ * leader without overlap, unless a sequence will do the same. Then come as many of the sequences of
+ * `sequences.ts` as fit. Random faults fill the rest of the time; they can have any target and may overlap.
  */
 import fc from 'fast-check'
 import { singleFaults } from '../../lib/faults/arbitraries.ts'
@@ -16,7 +16,7 @@ export interface FaultPlan {
   readonly firstRound: Schedule
   readonly sequences: readonly FaultSequence[]
   readonly rest: Schedule
-  /** The sequences that the chosen faults allow, but the time does not. */
+  /** The sequences that the chosen faults allow, but that do not fit into the time. */
   readonly omitted: readonly FaultSequence[]
 }
 

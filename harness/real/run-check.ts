@@ -216,8 +216,8 @@ async function record(
 }
 
 /**
- * Checking a history blocks the clients, so `find` is skipped until a multiple of its last duration has
- * passed.
+ * Limits how often `find` runs. Checking a history blocks the clients, so `find` is skipped until a multiple
+ * of its last duration has passed.
  */
 function occasionally(clock: Clock, find: () => Promise<boolean>): () => Promise<boolean> {
   let dueMs = 0
@@ -255,7 +255,7 @@ async function removeKeys(
   }
 }
 
-/** A run without successful writes cannot detect lost ones. */
+/** Returns an inconclusive reason if no write succeeded, because such a run cannot detect lost writes. */
 function checkProgress({ operations }: History, injections: readonly Injection[]): readonly string[] {
   const last = injections.at(-1)
   const hasWork =

@@ -37,7 +37,10 @@ type End = () => Promise<void>
 const sequenceMsMax = 30_000
 const stepMsMax = 15_000
 const pollMs = 5
-/** An isolated leader gets more entries than its successor appends while the clients are held. */
+/**
+ * How many entries `makeLogLongest` gives an isolated leader. It is more than the successor appends while the
+ * clients are held.
+ */
 const paddingEntries = 50
 /** The padding writes are spaced out, because requests that arrive together share an entry. */
 const paddingEveryMs = 4
@@ -202,14 +205,20 @@ export class SequenceRun {
     return ahead.term
   }
 
-  /** Skedia's followers refuse a leader that lacks a committed entry, so clients would see only an outage. */
+  /**
+   * Checks directly that the lagging member was not elected. Skedia's followers refuse a leader that lacks a
+   * committed entry, so clients would see only an outage.
+   */
   checkNotElected(stale: string, term: number): void {
     const { sampler } = this.#parts
     if (sampler.leaderOf(term) === stale)
       sampler.violate(`${stale} became leader in term ${term} without a write that was committed before`)
   }
 
-  /** Clients wait for their responses, so during a fault none of them may send at the right moment. */
+  /**
+   * Sends extra requests to `members` while `step` runs. The ordinary clients wait for their responses, so
+   * during a fault all of them may be blocked at the decisive moment.
+   */
   async #whileSending<T>(
     kind: 'read' | 'write',
     members: readonly string[],

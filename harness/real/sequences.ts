@@ -42,7 +42,10 @@ export const sequences: readonly FaultSequence[] = [
   { title: 'a leader hears nothing, and later needs a snapshot', needs: ['partition'], play: deafenLeader },
 ]
 
-/** Finds a write that is acknowledged without an fsync. All members lose power, or one could supply it. */
+/**
+ * Finds a write that is acknowledged without an fsync. All members lose power, because a surviving member
+ * could supply the write.
+ */
 async function cutAllPower(run: SequenceRun, { leader }: Roles): Promise<void> {
   await run.write(leader)
   const restore = await run.inject(...run.members.map((target) => ({ kind: 'power-cut', target }) as const))
@@ -60,7 +63,10 @@ async function readAtSlowFollower(
   await speedUp()
 }
 
-/** Finds a member that gives up on a write, and calls it safe to retry although the others commit it. */
+/**
+ * Finds a member that gives up on a write and reports it as safe to retry, although the other members commit
+ * it.
+ */
 async function writeAtStalledFollower(run: SequenceRun, follower: string): Promise<void> {
   if (!run.allows('slow-disk')) return
   const speedUp = await run.inject({ kind: 'slow-disk', target: follower, delayMs: 1_500 })
@@ -89,8 +95,9 @@ async function deposeLeader(run: SequenceRun, { leader }: Roles): Promise<void> 
 /** Finds a vote that is not durable, or is given twice (5.2). Either makes two leaders in one term. */
 async function restartVoter(run: SequenceRun, { leader, follower, others }: Roles): Promise<void> {
   const rejoin = await leaveBehind(run, { leader, follower })
-  // The voter must die before it gets an entry of the new term, or it would refuse the old leader for its
-  // log. The delay leaves time for the kill, and with a slow clock the candidate waits for the delayed vote.
+  // The voter must be killed before it gets an entry of the new term, or it would refuse the old leader for
+  // having an outdated log. The delay leaves time for the kill, and the slow clock makes the candidate wait
+  // for the delayed vote.
   const speedUp = await run.inject(
     ...others.flatMap((target) => [{ kind: 'delay', target, delayMs: 120 } as const, slowClock(target, 30)]),
   )
@@ -133,8 +140,9 @@ async function muteLeader(run: SequenceRun, { leader, follower, others }: Roles)
 }
 
 /**
- * Finds what a snapshot breaks: the reads and watches of its receiver, and writes that were committed without
- * the receiver's knowledge. A slow clock keeps the leader from failing those writes when it loses its quorum.
+ * Finds bugs in the member that receives a snapshot: in its reads, in its watches, and in its writes that
+ * were committed without its knowledge. A slow clock keeps the leader from failing those writes when it loses
+ * its quorum.
  */
 async function deafenLeader(run: SequenceRun, { leader }: Roles): Promise<void> {
   const [, hear] = await Promise.all([

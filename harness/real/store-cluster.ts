@@ -102,7 +102,7 @@ export class RealStoreCluster {
     return this.#children.get(index)
   }
 
-  /** The file that has a member's output. */
+  /** The contents of a member's log file. */
   log(index: number): string {
     return readFileSync(`${this.dir}/${this.nameOf(index)}.log`, 'utf8')
   }
@@ -175,7 +175,7 @@ export class RealStoreCluster {
     return child
   }
 
-  /** Begins or ends a fault of the member `name`. `startChild` reuses the member's last options. */
+  /** Begins or ends a fault of the member `name`. The action `start` reuses the member's last options. */
   async act(action: ProcessAction, name: string): Promise<void> {
     const index = Number(name.slice(1)) - 1
     if (action === 'kill' || action === 'power-off') await this.stop(index, 'SIGKILL')

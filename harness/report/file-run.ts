@@ -63,8 +63,9 @@ export function runOfUnreadFile(reason: string): Run {
 }
 
 /**
- * The run of a long history has only some of its operations, and the ids in the run's verdict count only
- * those. The ids in `verdict` count all that `readHistory` returns.
+ * Checks a history file and builds its run. The run of a long history has only some of the operations, and
+ * the ids in the run's verdict count only those. The ids in the returned `verdict` count all operations that
+ * `readHistory` returns.
  * @throws RangeError for an invalid history or model
  */
 export function runOfFile(
@@ -112,7 +113,10 @@ function countsOf({ operations, failed }: HistoryFile): Record<TracedCall['outco
   return { ok: operations.length - unknown, failed: failed.length, unknown }
 }
 
-/** Prefers the conflicting operations, then those of their key, and then those that are nearest in time. */
+/**
+ * Chooses the operations for the report. It prefers the conflicting operations, then the others on their key,
+ * and then those that are nearest in time.
+ */
 function idsToShow(all: readonly Operation[], conflict: readonly number[]): number[] {
   const blamed = all[conflict.at(-1) ?? -1]
   const countMax = blamed ? callsMax.violated : callsMax.otherwise
@@ -138,7 +142,7 @@ function callOf(operation: Operation, id: number, hasFailed: boolean, model: Any
   const { type, ...fields } = propertiesOf(input)
   const hasType = typeof type === 'string'
   const request = hasType ? [type, ...Object.values(fields).map(shortText)].join(' ') : shortText(input)
-  // The model has not accepted the input of a failed operation.
+  // Do not ask the model about a failed operation, because the model has not validated its input.
   const isWrite = hasFailed ? undefined : isWriteOf({ ...operation, input }, model)
   const isEcho = output === undefined || (isWrite && shortText(output) === shortText(fields.value))
   const response = outcome !== 'ok' || isEcho ? outcome : shortText(output)

@@ -24,11 +24,15 @@ interface Line {
   readonly value: readonly Micro[]
 }
 
-/** Has what `linearizable` checks: no failed request, and no unknown one that cannot have mattered. */
+/**
+ * Has the operations that `linearizable` checks. It omits failed requests, and requests of unknown outcome
+ * that cannot have mattered.
+ */
 export function jepsenHistory(operations: readonly HistoryOperation[]): string {
   const lines = partitionsOf(operations).flatMap(({ keys, completed, possible }) => [
     ...completed.flatMap((operation) => linesOf(operation, observedBy(operation, keys))),
-    // Which branch of a guarded write ran is unknown, and so is which keys of a lease it still had.
+    // List each possible effect separately. It is unknown which branch of a guarded write ran, and which keys
+    // a lease still had when it expired.
     ...possible.flatMap(({ operation }) => {
       const { success, failure } = operation.request
       const isExpiry = success.some((step) => step.type === 'delete' && step.lease !== undefined)

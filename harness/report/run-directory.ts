@@ -109,7 +109,7 @@ export function readRun(files: Files, directory: string): Run {
     ? run.verdict
     : { ...run.verdict, violations: run.verdict.violations.map(withDetails) }
   const whole: Run = { ...shown, ...run, verdict, history: { ...run.history, operations, watches } }
-  // The other fields are only shown, so they are intact enough if they can be printed.
+  // The other fields are only displayed, so it is enough to check that they can be printed.
   blaming('run.json or trace.json is damaged', () => [verdictText(whole), stepsText(whole, 'conflicting')])
   return whole
 }

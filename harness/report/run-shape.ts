@@ -1,4 +1,7 @@
-/** The fields of a saved run that its verdict depends on. Other fields pass, since releases add some. */
+/**
+ * Validates the fields of a saved run that its verdict depends on. Other fields are accepted, because later
+ * releases add some.
+ */
 import { itemsIn, propertiesOf } from '../../lib/platform/narrowing.ts'
 import { shortText } from '../history/model-operation.ts'
 

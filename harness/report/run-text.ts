@@ -199,7 +199,7 @@ export function clientTable(run: Run): readonly (readonly string[])[] {
   return rows?.length ? [headings, ...rows] : []
 }
 
-/** What a reader must know beside the verdict. */
+/** The notes that a reader needs in addition to the verdict. */
 export function coverageNotes(run: Run): readonly string[] {
   const { notes = [], calls = [], omittedCalls, verdict } = run
   const choice = verdict.result === 'violated' ? 'around the violation' : 'from the start'

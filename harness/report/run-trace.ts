@@ -20,10 +20,11 @@ import { objectsOf } from './object-events.ts'
 import { ruleOf, violationTitleOf } from './rules.ts'
 import { describeInjectedFault, describeInjection, timedLine } from './run-text.ts'
 
-/** The trace has no linearization, because finding one takes a search. */
+/** Converts a run into a trace. The trace has no linearization, because finding one takes a search. */
 export function traceOf(run: Run): Trace {
   const { events = [], complete } = run.record ?? {}
-  // A bounded record may begin long after the run did.
+  // Use a member's samples until its record begins, because a record of limited size may begin long after the
+  // run did.
   const recordedFromMs = new Map(
     events
       .toReversed()
@@ -79,7 +80,10 @@ export function stepsText(run: Run, scope: 'all' | 'conflicting'): string {
     .join('')
 }
 
-/** An application's steps leave out its start, and the lines of its logs that the verdict's box omits too. */
+/**
+ * Returns a filter for an application's steps. It drops the steps before the first fault, and the log lines
+ * that the verdict's box omits too.
+ */
 function tellingStepsOf(trace: Trace): (step: TraceStep) => boolean {
   const faultMs = Math.min(...trace.faults.map(({ startMs }) => startMs))
   const lines = new Set<unknown>(
@@ -132,13 +136,19 @@ function spanOf(injection: Injection, { record, endMs: runEndMs, scenario, verdi
   }
 }
 
-/** A process loses power with its local machine, whose node has the same number. */
+/**
+ * The node that loses power with this target. A process loses power with its local machine, whose node has
+ * the same number.
+ */
 function nodeOf(name: string): string {
   const target = parseTarget(name)
   return 'node' in target ? target.node : `n${name.slice(1)}`
 }
 
-/** A partition names one member and a size. Its sides follow from those if the membership has not changed. */
+/**
+ * Describes the two sides of a partition. The fault names only one member and a size, from which the sides
+ * follow if the membership has not changed.
+ */
 function sidesOf(
   { fault, targets: [target, other], startMs }: Injection,
   events: readonly TraceEvent[],
@@ -158,7 +168,8 @@ function findingOf(
   { atMs, checker, message, stack, operations, lacking, component, entries = [] }: Violation,
   calls: readonly TracedCall[],
 ): TraceFinding {
-  // A task's error names no operation, so suspect the task's operations that did not succeed, and its last.
+  // A task's error names no operation, so suspect the task's operations that did not succeed, and its last
+  // operation.
   const own = checker === 'client' ? [...calls.keys()].filter((id) => calls[id]?.client === 'task') : []
   const suspects = own.filter((id) => calls[id]?.outcome !== 'ok' || id === own.at(-1)).slice(-5)
   return {

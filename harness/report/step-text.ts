@@ -16,7 +16,10 @@ export interface ReportedStep extends StepResult {
 const marks = { held: '✓', violated: '✗', unknown: '?' } as const
 const failuresDrawnMax = 2_000
 
-/** The first is the period without any step. Empty for a run that has no steps. */
+/**
+ * The steps with their results. The first entry is the period without any step. Empty for a run that has no
+ * steps.
+ */
 export function reportedSteps({ history, application }: Run): readonly ReportedStep[] {
   const record = application?.steps
   if (application === undefined || record === undefined) return []

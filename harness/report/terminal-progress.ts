@@ -1,4 +1,4 @@
-/** Keeps the long calls of `skedia/testing` from being silent. */
+/** Shows progress during the long calls of `skedia/testing`, which would otherwise print nothing. */
 import { createNodeClock } from '../../lib/platform/node/clock.ts'
 import { standardError } from '../../lib/platform/node/warnings.ts'
 import { ProgressLine } from './progress.ts'
@@ -23,10 +23,16 @@ export function withTerminalProgress<T>(check: (onProgress?: (fraction: number) 
   }
 }
 
-/** The totals of this process, which are printed because fast-check searches and shrinks in silence. */
+/**
+ * The totals of this process. They are printed because fast-check prints nothing while it searches and
+ * shrinks.
+ */
 const simulations = { count: 0, spentMs: 0, shownMs: 0 }
 
-/** Prints whole lines, because the caller may print between two simulations. */
+/**
+ * Runs a simulation, and now and then prints the totals. It prints whole lines, because the caller may print
+ * between two simulations.
+ */
 export async function countingSimulation<T>(simulate: () => Promise<T>): Promise<T> {
   const clock = createNodeClock()
   const output = standardError()

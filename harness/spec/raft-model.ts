@@ -15,16 +15,16 @@ export interface SpecServer {
   readonly currentTerm: number
   readonly votedFor: ByTerm<string>
   readonly log: SpecLog
-  /** Its log at the start of each campaign. */
+  /** The server's log at the start of each of its campaigns. */
   readonly campaigns: ByTerm<SpecLog>
-  /** How much of each leader's log it has stored in that leader's term. */
+  /** How much of each leader's log the server has stored in that leader's term. */
   readonly matchIndex: ByTerm<number>
 }
 
 export interface Leader {
   readonly server: string
   readonly term: number
-  /** Its log at election, followed by an unbounded number of entries of its own term. */
+  /** The leader's log at its election, followed by an unbounded number of entries of its own term. */
   readonly log: SpecLog
   readonly commitIndex: number
 }

@@ -27,14 +27,14 @@ export interface MemberObservation {
   /** What has become durable, in order. */
   readonly hardStates: readonly HardState[]
   readonly entries: readonly LogPosition[]
-  /** The index up to which its state machine is durable. */
+  /** The index up to which the member's state machine is durable. */
   readonly checkpointIndex: number
   readonly sent: readonly WireMessage[]
-  /** The term that it leads, if it does. */
+  /** The term that the member leads, if it leads. */
   readonly leadsTerm: number | undefined
   readonly commitIndex: number
   readonly appliedIndex: number
-  /** The configurations that it may have used during the event. */
+  /** The configurations that the member may have used during the event. */
   readonly confStates: readonly ConfState[]
 }
 
@@ -49,7 +49,8 @@ export function followObservation(state: SpecState, seen: MemberObservation): Ne
 }
 
 /**
- * Prefers entries before votes, so that an old leader can count every acknowledgement that it may have seen.
+ * Searches for an order of the event's entries and votes that the model allows. It tries entries before votes
+ * first, so that an old leader can count every acknowledgement that it may have seen.
  */
 function explain(
   start: SpecState,
@@ -77,7 +78,10 @@ function explain(
   })
 }
 
-/** Votes and campaigns count from the moment that they are on disk or on the wire. */
+/**
+ * The member's votes and campaigns that the model lacks so far. Each counts from the moment that it is on
+ * disk or has been sent.
+ */
 function newVotes(state: SpecState, { server, hardStates, sent }: MemberObservation): readonly SpecAction[] {
   const votes: { readonly term: number; readonly candidate: string }[] = []
   const add = (term: number, candidate: string | undefined): void => {
@@ -126,7 +130,7 @@ function conclude(start: SpecState, seen: MemberObservation): Next {
       attempt(state, { type: 'commit', server, term, index: commitIndex, configuration }),
     )
   })
-  // Up to its checkpoint a member may have got its state from a snapshot.
+  // Up to its checkpoint, a member may have got its state from a snapshot, so no `apply` action is needed.
   if (appliedIndex <= seen.checkpointIndex) return committed
   return andThen(committed, (state) => attempt(state, { type: 'apply', server, index: appliedIndex }))
 }

@@ -43,7 +43,10 @@ export const accessWorkload: SimWorkload = {
   },
 }
 
-/** The guest's authorization must follow from states of the binding and role that a cache can have held. */
+/**
+ * Sends a request as the guest user. The decision to allow or deny it must follow from states of the
+ * RoleBinding and the role that the apiserver's cache can have held.
+ */
 async function requestAsGuest(user: SimUser, action: string, server: number): Promise<void> {
   const { guests, objects, check } = user.context
   const client = guests?.clients[server]

@@ -62,7 +62,10 @@ export const relabel: WorkloadVerb = verb(
     ),
 )
 
-/** Puts a foreign object in the place of a revision, so that its controller meets a hash collision. */
+/**
+ * Replaces a ControllerRevision with an unrelated object of the same name, so that its controller meets a
+ * hash collision.
+ */
 const takeRevisionName: WorkloadVerb = verb({ index: indexes }, (user, { index }) =>
   user.withOne(controllerRevisions, index, async ({ metadata: { name } }) => {
     await Promise.all([
@@ -168,7 +171,7 @@ export function withScriptedRollouts(workload: SimWorkload): SimWorkload {
     ...workload,
     verbs: {
       ...workload.verbs,
-      // Scales a rollout that is stuck. Others end so soon that scaling hardly ever meets two active
+      // Scales a rollout that is stuck. Other rollouts end so soon that scaling hardly ever meets two active
       // ReplicaSets.
       'scale-stuck-rollout': verb(
         { replicas: [2, 2, 2, 5], maxSurge: [1, 2] },
@@ -184,7 +187,8 @@ export function withScriptedRollouts(workload: SimWorkload): SimWorkload {
           await user.delete(deployments, stuck)
         },
       ),
-      // The other verbs rarely leave a Deployment alone for a whole rollout, which its invariant needs.
+      // Plays one undisturbed rollout with the strategy Recreate. The invariant needs one, and the other
+      // verbs rarely leave a Deployment alone for so long.
       recreate: verb({ replicas: [1, 2] }, async (user, { replicas }) => {
         const name = `recreated-${user.serial}`
         await user.create(deployments, name, {
@@ -198,7 +202,10 @@ export function withScriptedRollouts(workload: SimWorkload): SimWorkload {
   }
 }
 
-/** Deletes all parts of stuck rollouts, including orphans of races and what stale controllers add. */
+/**
+ * Deletes all objects of stuck rollouts, including those that races have orphaned and those that controllers
+ * with stale caches create meanwhile.
+ */
 export async function removeStuckRollouts(user: SimUser): Promise<void> {
   const kinds = [anyKind(deployments), anyKind(daemonSets), anyKind(replicaSets), anyKind(pods)]
   const findStuck = () =>
@@ -329,7 +336,8 @@ export const jobsWorkload: SimWorkload = {
     const restarting = () => user.all(pods).filter(({ spec }) => spec.restartPolicy === 'OnFailure')
     const isOrphaning = () => user.all(jobs).some(({ metadata }) => metadata.finalizers?.includes('orphan'))
     while (restarting().length > 0 && isOrphaning()) await user.sleep(500)
-    // A Job that has finished does not end the pod either that a user creates for it afterwards.
+    // Also delete a pod that a user created for a Job after the Job had finished, because the Job ignores
+    // such a pod.
     const isLate = ({ ownerReferences, creationTimestamp = '' }: ApiObject['metadata']): boolean =>
       user
         .all(jobs)
@@ -375,8 +383,8 @@ export const cronJobsWorkload: SimWorkload = {
       ),
     ),
   },
-  // Suspend a CronJob whose Job was taken from it before the run was recorded. As in Kubernetes, that run
-  // stays due. See "a run stays due after its Job is disowned" in `transcripts/exemptions.txt`.
+  // Suspend a CronJob whose Job lost its owner reference before the run was recorded. As in Kubernetes, that
+  // run stays due. See "a run stays due after its Job is disowned" in `transcripts/exemptions.txt`.
   finish: async (user) => {
     for (const { metadata, status } of user.all(cronJobs)) {
       const firstRun = Math.floor(user.context.platform.clock.wallMs() / 86_400_000) * 1440 + 1

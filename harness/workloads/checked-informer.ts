@@ -76,7 +76,10 @@ export async function inform(
   runReflector(platform, { ...options, catchUpFrom: cache.resourceVersion() }, signal).catch(fail)
 }
 
-/** Returns the copy that a handler builds from its notifications. */
+/**
+ * Registers a handler on the cache, and returns the copy of the objects that the handler builds from its
+ * notifications.
+ */
 function handleChanges(
   cache: Cache<LoggedObject>,
   fail: (problem: string) => void,

@@ -36,7 +36,8 @@ export const customOwnersWorkload: SimWorkload = {
       },
       deleteChain,
     ),
-    // The deletion stays in progress, so that a later leader finds it before it has discovered widgets.
+    // Keeps a foreground deletion in progress, so that the next leader's garbage collector sees the deletion
+    // before it has discovered the kind Widget.
     block: verb({}, (user) =>
       deleteChain(user, {
         kinds: 'map widget',

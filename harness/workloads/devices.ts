@@ -82,7 +82,8 @@ export const devicesWorkload: SimWorkload = {
     ),
     'delete-claim': verb({}, (user) => user.delete(resourceClaims, 'shared')),
     taint: verb({ effect: ['NoSchedule', 'NoExecute'] }, (user, { effect }) => taintFirst(user, effect)),
-    // The next pod gets a device that was tainted a moment ago.
+    // Taints a device briefly, and then creates a pod that can get the device just after the taint is
+    // removed.
     'taint-briefly': verb({}, async (user) => {
       await taintFirst(user, 'NoExecute')
       await user.sleep(300)

@@ -15,7 +15,10 @@ import { claimSpec, sampleImageOf, replicated, sampleTemplateOf, versions } from
 import { eitherBoolean, type WorkloadVerb, verb, type SimWorkload } from './workload.ts'
 
 const names = ['a', 'b', 'c']
-/** The first node is left alone, so that ordinary pods always fit somewhere. */
+/**
+ * The nodes that actions may change. The first node is left alone, so that ordinary pods always fit
+ * somewhere.
+ */
 const laterNodes = ['n2', 'n3'] as const
 const antiAffinity = {
   podAntiAffinity: {
@@ -155,7 +158,7 @@ const taint = verb(
   },
 )
 
-/** Removes a taint before a brief toleration of it ends. */
+/** Taints a node, and removes the taint before a pod's brief toleration of it expires. */
 export const taintBriefly: WorkloadVerb = verb({ node: laterNodes }, async (user, { node }) => {
   await taint.run(user, { node, effect: 'NoExecute' })
   await user.sleep(2000)
@@ -262,7 +265,8 @@ export const volumesWorkload: SimWorkload = {
             ),
         ),
     ),
-    // As an external provisioner does, this reserves the new volume by the claim's uid.
+    // Creates a claim and its volume. Like an external provisioner, the verb reserves the volume by the
+    // claim's uid.
     provision: verb({}, async (user) => {
       const spec = claimSpec('external', '1Gi')
       const { name, namespace, uid } = (

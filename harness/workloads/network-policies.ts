@@ -1,4 +1,4 @@
-/** NetworkPolicies, and pods that follow them so closely that a kubelet can see the pod first. */
+/** Creates NetworkPolicies, and pods so soon afterwards that a kubelet can see a pod before its policy. */
 import { pods } from '../../lib/api/core/pod.ts'
 import { networkPolicies } from '../../lib/api/networking/network-policy.ts'
 import { deletePod, killContainerVerb } from './applications.ts'

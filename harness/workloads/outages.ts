@@ -37,7 +37,7 @@ export const outagesWorkload: SimWorkload = {
         const pod = sampleTemplateOf('stranded', 1, { nodeName, tolerations })
         const { metadata } = await user.create(pods, '', { ...pod })
         const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
-        // Like a kubelet, it keeps the conditions of other writers.
+        // Use a strategic patch, which keeps the conditions of other writers, as a kubelet does.
         await user.of(pods).patch(metadata.name, { status }, { type: 'strategic', subresource: 'status' })
       },
     ),

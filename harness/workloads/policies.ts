@@ -77,7 +77,10 @@ export const ownershipWorkload: SimWorkload = {
   },
 }
 
-/** For simulations, in which the watch on one kind can fall behind. */
+/**
+ * Adds verbs that move an object to another owner. They are for simulations, in which the watch of one kind
+ * can fall behind.
+ */
 export function withHandOvers(workload: SimWorkload): SimWorkload {
   return {
     ...workload,
@@ -199,7 +202,8 @@ export const disruptionWorkload: SimWorkload = {
       const ownerReferences = hasMissingOwner ? [missing] : undefined
       return user.create(pods, '', { metadata: { ...metadata, ownerReferences }, spec })
     }),
-    // An eviction was charged almost two minutes ago, and its apiserver crashed before it deleted the pod.
+    // Simulates an eviction that was charged to the budget almost two minutes ago, and whose apiserver
+    // crashed before it deleted the pod.
     'fail-eviction': verb({ index: indexes, ageMs: [100_000, 115_000] }, (user, { index, ageMs }) =>
       user.withOne(pods, index, ({ metadata }) => {
         const disruptedPods = { [metadata.name]: formatApiTime(user.context.platform.clock.wallMs() - ageMs) }

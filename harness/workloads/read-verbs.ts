@@ -9,7 +9,7 @@ import { eitherBoolean, rarely, type WorkloadVerb, verb } from './workload.ts'
 /** Versions at the edges of the store, of a watch cache, and of a cache's window of recent changes. */
 const versions = ['unset', 'unset', 'any', 'store', 'ahead', 0, 1, 2, 3, 5, 9] as const
 
-/** A selector with a dot is a field selector. */
+/** The verbs that read a kind. An entry of `selectors` that contains a dot is a field selector. */
 export function readVerbs<T extends ApiObject>(
   typed: Kind<T>,
   names: readonly string[],

@@ -87,7 +87,7 @@ function metadataVerbs<T extends ApiObject>(typed: Kind<T>): Readonly<Record<str
 const createConfigMap = verb(
   { name: [...names, 'c', ''], tier: tiers, isHeld: rarely, dryRun: rarely, isNeighbour: rarely },
   (user, { name, tier, isHeld, dryRun, isNeighbour }) =>
-    // The neighbour's name begins with this namespace's.
+    // The name of the neighbouring namespace begins with the name of this one.
     (isNeighbour ? user.in(`${user.namespace}-2`) : user).create(
       configMaps,
       name,
@@ -137,7 +137,10 @@ export const objectsWorkload: SimWorkload = {
   },
 }
 
-/** Each endpoint must ignore the part that belongs to the other. */
+/**
+ * Writes both spec and status. The object's endpoint must ignore the status, and the status endpoint must
+ * ignore the spec.
+ */
 function writeVerb(kind: Kind): WorkloadVerb {
   return verb(
     { name: names, age: ages, endpoint: ['object', 'status'], replicas: [1, 2, 3, -1] },

@@ -16,7 +16,7 @@ import { sampleImageOf, replicated, sampleTemplateOf } from './manifests.ts'
 import { type WorkloadVerb, verb } from './workload.ts'
 import { parseApiTime } from '../../lib/api/meta/time.ts'
 
-/** Takes a pod out of its ReplicaSet, and scales that to zero. */
+/** Takes a pod out of its ReplicaSet, and then scales the ReplicaSet to zero. */
 export const keepPod: WorkloadVerb = verb({ index: indexes }, (user, { index }) =>
   user.withOne(pods, index, async (pod) => {
     await user.patch(pods, pod.metadata.name, {
@@ -27,8 +27,9 @@ export const keepPod: WorkloadVerb = verb({ index: indexes }, (user, { index }) 
 )
 
 /**
- * Replaces a ReplicaSet, and creates a pod that both select. An earlier orphan makes the controller wait at
- * its barrier meanwhile, so it may then see the new pod together with the deleted owner.
+ * Replaces a ReplicaSet, and creates a pod that both the old and the new one select. An earlier orphan makes
+ * the controller wait at its barrier meanwhile, so the controller may then see the new pod together with the
+ * deleted owner.
  */
 export const replaceOwner: WorkloadVerb = verb({ pauseMs: [20, 200] }, async (user, { pauseMs }) => {
   const name = `replaced-${user.serial}`
@@ -41,7 +42,9 @@ export const replaceOwner: WorkloadVerb = verb({ pauseMs: [20, 200] }, async (us
   await user.create(pods, `${name}-late`, { ...sampleTemplateOf(name) })
 })
 
-/** Takes the completed Jobs from their CronJobs, and then turns their history off. */
+/**
+ * Removes the owner references of completed Jobs, and then sets the history limit of their CronJobs to zero.
+ */
 export const keepJobs: WorkloadVerb = verb({}, async (user) => {
   // The first Jobs complete just after the full minute.
   const untilMs = 60_500 - (user.context.platform.clock.wallMs() % 60_000)
@@ -54,7 +57,7 @@ export const keepJobs: WorkloadVerb = verb({}, async (user) => {
   }
 })
 
-/** Decides to retain the claims after some of their pods are gone. */
+/** Changes a StatefulSet's retention policy from Delete to Retain, after one of its pods is gone. */
 export const keepClaims: WorkloadVerb = verb({}, async (user) => {
   const retaining = (whenDeleted: string): object => ({
     persistentVolumeClaimRetentionPolicy: { whenDeleted, whenScaled: 'Retain' },
@@ -101,14 +104,16 @@ export const daemonSetRollouts: Readonly<Record<string, WorkloadVerb>> = {
       await user.patch(nodes, metadata.name, { metadata: { labels } })
     await user.patch(daemonSets, 'pooled', { spec: { template: { spec: { nodeSelector: labels } } } })
   }),
-  // Other rollouts rarely last long enough, on enough nodes, to reach a limit above one.
+  // Rolls out a DaemonSet with a limit of two. Other rollouts rarely last long enough, on enough nodes, to
+  // reach a limit above one.
   'roll-in-pairs': verb({ limit: ['maxSurge', 'maxUnavailable'] }, async (user, { limit }) => {
     const updateStrategy = { rollingUpdate: { maxSurge: 0, maxUnavailable: 0, [limit]: 2 } }
     await user.create(daemonSets, 'paired', { spec: { ...replicated('paired', undefined), updateStrategy } })
     await user.sleep(1000)
     await user.patch(daemonSets, 'paired', withImage(sampleImageOf(2)))
   }),
-  // A healthy pod becomes available within milliseconds, so only a broken one keeps a rollout at its limit.
+  // Rolls out a missing image. A healthy pod becomes available within milliseconds, so only a broken pod
+  // keeps a rollout at its limit.
   'roll-to-broken': verb({ maxUnavailable: [1, 2] }, async (user, { maxUnavailable }) => {
     const name = `stuck-${user.serial}`
     const updateStrategy = { rollingUpdate: { maxSurge: 0, maxUnavailable } }
@@ -118,7 +123,8 @@ export const daemonSetRollouts: Readonly<Record<string, WorkloadVerb>> = {
     await user.sleep(1000)
     await user.delete(daemonSets, name)
   }),
-  // A node then has two outdated pods that were created in the same second, and only one of them works.
+  // Rolls out two missing images in a row. A node then has two outdated pods that were created in the same
+  // second, and only one of them works.
   'fail-twice': verb({}, async (user) => {
     const name = 'stuck-surge'
     await user.create(daemonSets, name, {

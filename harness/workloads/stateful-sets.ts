@@ -13,7 +13,8 @@ const edit = verb({}, async (user) =>
 
 export const rolloutVerbs: Readonly<Record<string, WorkloadVerb>> = {
   edit,
-  // A partition, a new template and the loss of a pod below the partition rarely coincide by chance.
+  // Sets a partition, changes the template, and deletes a pod below the partition. Random actions would
+  // rarely combine the three.
   canary: verb({ partition: [1, 2], pauseMs: [300, 0] }, async (user, { partition, pauseMs }) => {
     const updateStrategy = { rollingUpdate: { partition } }
     await user.ensure(statefulSets, 'canary', { spec: { ...replicated('canary', 2), updateStrategy } })

@@ -1,4 +1,7 @@
-/** What an action has to work with: a client, a namespace, and the log, which lets it aim at boundaries. */
+/**
+ * What an action has to work with: a client, a namespace, and the object log, from which the action can
+ * choose boundary values.
+ */
 import type { Kind, KubeObject } from '../../lib/api/kind.ts'
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
 import { apiVersionOf } from '../../lib/api/meta/owner.ts'
@@ -93,7 +96,7 @@ export class SimUser {
     })
   }
 
-  /** An empty name leaves the choice to the server. */
+  /** Builds an object with the action's serial and variants. With an empty name, the server generates one. */
   object<T extends ApiObject>(kind: Kind<T>, name: string, fields: Fields): KubeObject {
     const naming = name === '' ? { generateName: `generated-${this.serial}-` } : { name }
     const annotations = { serial: this.serial, ...fields.metadata?.annotations }

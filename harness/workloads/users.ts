@@ -90,7 +90,9 @@ export class Users {
     }
   }
 
-  /** What an action still expects, such as an informer that must catch up. */
+  /**
+   * Describes an expectation of an action that is not met yet, such as an informer that has not caught up.
+   */
   findProblem(): ReadProblem {
     return this.#expectations.map((find) => find()).find((problem) => problem !== undefined)
   }

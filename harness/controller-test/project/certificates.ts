@@ -16,7 +16,10 @@ export interface Certified {
 /** Base64 of a newline, with which older kubebuilder projects fill `caBundle`. */
 const placeholderBundle = 'Cg=='
 
-/** A Secret that the manifests contain is left alone: it has a certificate, or the controller adds one. */
+/**
+ * Issues the serving certificates. A Secret that the manifests contain is left alone, because it has a
+ * certificate already or the controller adds one.
+ */
 export async function certify(
   workload: ProjectWorkload,
   objects: readonly NamedObject[],

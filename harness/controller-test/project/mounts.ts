@@ -33,14 +33,16 @@ export function mountsOf({
       const path = normalize(`/${mountPath}/.`)
       if (volume?.configMap || volume?.secret || volume?.projected || volume?.downwardAPI)
         return { path, isFile: Boolean(subPath), files: (sources) => filesOf(volume, sources, subPath) }
-      // Other volumes start empty. An empty volume at a path such as /tmp would hide the user's own files.
+      // Other volumes start empty. Skip one at an existing path such as /tmp, where it would hide the user's
+      // own files.
       return existsSync(path) && !path.startsWith('/tmp/')
         ? undefined
         : { path, isFile: false, files: () => ({}) }
     })
     .filter(isDefined)
   const defaults: ProjectMount[] = [{ path: accountPath, isFile: false, files: ({ account }) => account }]
-  // A controller may write its own certificates there, which parallel runs must not share.
+  // Mount the default certificate directory. A controller may write its own certificates there, which
+  // parallel runs must not share.
   const hasUserFiles = existsSync(certificatePath) && readdirSync(certificatePath).length > 0
   if (webhookPorts.length > 0 || !hasUserFiles)
     defaults.push({ path: certificatePath, isFile: false, files: () => certificateFiles })

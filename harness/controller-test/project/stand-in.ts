@@ -92,7 +92,8 @@ export class StandIn {
       const values = new Map(variables.map(({ name, value }) => [name, this.#reachable(value)]))
       for (const variable of hostVariables) values.delete(variable)
       const args = inheritedArguments(container, program)
-        // controller-runtime reads the Lease's namespace from the ServiceAccount's volume.
+        // Without mounts, drop the flags for leader election. controller-runtime would need the
+        // ServiceAccount's volume to find the Lease's namespace.
         .filter(
           (word) => sandbox.hasMounts || !/^--?(leader-elect|enable-leader-election)(=true)?$/.test(word),
         )

@@ -6,7 +6,7 @@ import { isDefined } from '../../../lib/platform/narrowing.ts'
 import { storedFormOf } from './stored-form.ts'
 import type { ProjectWorkload } from './workload.ts'
 
-/** The part of an object that tells the apiserver whom to call and trust. */
+/** The part of an object that tells the apiserver which Service to call and which CA to trust. */
 export interface CallTarget {
   readonly service?: { readonly name: string; readonly namespace: string; readonly port?: number }
   readonly insecureSkipTLSVerify?: boolean

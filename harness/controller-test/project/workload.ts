@@ -16,9 +16,12 @@ export interface ProjectWorkload {
   readonly container: Container
 }
 
-/** The arguments of these programs name files in the image, so they are not passed on. */
+/**
+ * If a container runs one of these interpreters, its arguments name files in the image, so they are not
+ * passed to the user's program.
+ */
 const interpreters = /^((ba|da|a)?sh|python[\d.]*|node|java|dotnet|ruby|tini|dumb-init)$/
-/** These programs would take the controller's flags for their own. */
+/** These build tools would interpret the controller's flags as their own, so they are given none. */
 const buildTools = /^(make|npm|yarn|pnpm|mvnw?|gradlew?)$/
 
 /** @throws TypeError if `wanted` is not there, or if the choice is ambiguous without it */

@@ -7,7 +7,7 @@ import { pick, type Random } from '../../../lib/platform/random.ts'
 export interface FieldEdit {
   readonly path: readonly (string | number)[]
   readonly value: unknown
-  /** The schema allows the value, but no controller can realize it. */
+  /** Whether the value is one that the schema allows, but that no controller can make work. */
   readonly isBad: boolean
 }
 
@@ -25,8 +25,9 @@ const avoidedFields =
 const metadataDepthMax = 5
 
 /**
- * The order is seeded, and favours switches, sizes and images, fields that the sample sets, and shallow
- * fields. The best switch comes first, because it makes a controller both create and delete objects.
+ * Proposes changes in a seeded order. The order favours boolean switches, sizes and images, fields that the
+ * sample sets, and shallow fields. The best switch comes first, because it makes a controller both create and
+ * delete objects.
  */
 export function proposeChanges(
   sample: object,
@@ -53,8 +54,9 @@ export function proposeChanges(
 }
 
 /**
- * Changes words such as a branch. The schema does not say which words the controller understands, so this is
- * the last resort. It spares what looks like a reference, an identity or one of a few choices.
+ * Proposes changes of free text, such as the name of a branch. The schema does not say which values the
+ * controller understands, so these changes are the last resort. A field is left alone if it looks like a
+ * reference, an identity or one of a few choices.
  */
 export function proposeTextChanges(sample: object, schema: JSONSchemaProps): readonly FieldEdit[] {
   const spared =
@@ -79,8 +81,9 @@ function isSwitch({ path }: Pick<FieldEdit, 'path'>): boolean {
 }
 
 /**
- * Sets each label map, annotation map and domain name, also in objects that the sample lacks. A controller
- * only passes these on, so all can change at once. Each value names its field. Shallow fields come first.
+ * Sets each label map, annotation map and domain name, even inside objects that the sample lacks. A
+ * controller only passes these values on, so all of them can change at once. Each value contains the path of
+ * its field. Shallow fields come first.
  */
 export function proposeMetadataChanges(sample: object, schema: JSONSchemaProps): readonly FieldEdit[] {
   const visit = (field: Field): readonly FieldEdit[] => {
@@ -105,7 +108,10 @@ export function markOf(path: FieldEdit['path']): string {
   return `${path.join('-').toLowerCase().slice(0, 55)}-changed`
 }
 
-/** Descends only into objects and lists that the sample has, because a new one needs its required fields. */
+/**
+ * Lists a field and the fields below it. It descends only into objects and lists that the sample has, because
+ * a new object would need its required fields.
+ */
 function fieldsOf(field: Field): readonly Field[] {
   const { path, schema, value } = field
   if (isArray(value) && value.some(isObject)) {
@@ -117,7 +123,7 @@ function fieldsOf(field: Field): readonly Field[] {
   if (!isObject(value)) return [field]
   const names = new Set([...Object.keys(schema.properties ?? {}), ...Object.keys(value)])
   const valueOf = (name: string): unknown => value[name] ?? schema.properties?.[name]?.default
-  // Nothing in a part that is turned off has an effect, except its switch.
+  // If a part of the spec is turned off, only its switch has an effect, so leave out its other fields.
   const isOff = valueOf('enabled') === false || valueOf('enable') === false || valueOf('disabled') === true
   const hasPods = 'size' in value || 'replicas' in value
   const children = [...names]
@@ -167,7 +173,8 @@ function repositoryOf(image: string): string {
 }
 
 export function withFieldEdit<T>(object: T, { path, value }: FieldEdit): T {
-  // structuredClone would keep two fields that share an object, as YAML's aliases do, tied together.
+  // Copy through JSON. With structuredClone, two fields that share an object, as YAML aliases do, would
+  // change together.
   const copy: T = JSON.parse(JSON.stringify(object))
   let parent: unknown = copy
   for (const [index, key] of path.entries()) {

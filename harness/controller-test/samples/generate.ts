@@ -33,7 +33,10 @@ export function placeSamples(
   })
 }
 
-/** kubebuilder also scaffolds samples for configuration files, whose kinds have no CRD. */
+/**
+ * Whether the manifests define the sample's API group but not its kind. kubebuilder also scaffolds samples
+ * for configuration files, whose kinds have no CRD.
+ */
 export function isUndefinedKind(sample: NamedObject, manifests: readonly NamedObject[]): boolean {
   const isOfGroup = (object: NamedObject): boolean =>
     object.kind === 'CustomResourceDefinition' &&
@@ -41,7 +44,10 @@ export function isUndefinedKind(sample: NamedObject, manifests: readonly NamedOb
   return manifests.some(isOfGroup) && schemaOf(sample, manifests) === undefined
 }
 
-/** The samples must exist in the cluster, so that immutable fields are refused. */
+/**
+ * Chooses valid changes by dry runs. The samples must exist in the cluster, so that changes of immutable
+ * fields are refused.
+ */
 export async function chooseOutline(
   { client }: Cluster,
   { samples, manifests }: Readonly<Record<'samples' | 'manifests', readonly NamedObject[]>>,

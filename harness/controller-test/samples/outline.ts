@@ -40,7 +40,8 @@ export function stepFiles({
     steps.push(
       ['change.converge', textOf(samples, changes)],
       ['change-back.converge', textOf(samples, [])],
-      // What the previous step deleted exists again, where a stale view can harm it.
+      // This step recreates the objects that the previous step deleted, so that a stale view can make the
+      // controller harm them.
       ['change-again', textOf(samples, changes)],
     )
   steps.push(['remove.delete', textOf(samples, [])], ['recreate', textOf(samples, [])])

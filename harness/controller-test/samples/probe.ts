@@ -29,7 +29,8 @@ export async function probeSamples(config: Config, runner: Runner): Promise<Samp
     probe = await probeWith(config, runner, { holdsJobs: true })
   const { outline, result, isBlocked } = probe
   const snapshot = result.steps[1]?.snapshot
-  // A running Job is held, or it would complete in whichever later step a run has reached by then.
+  // Keep a running Job from completing. Otherwise it would complete in whichever later step a run has reached
+  // by then.
   const holdsJobs = outline.holdsJobs || podsOf(snapshot).some(isRunningJob)
   if (isBlocked && podsOf(snapshot).some((pod) => pod['status.ready'] === 'true')) {
     const unready = await probeWith(config, runner, { holdsJobs, holdsPods: true })
@@ -38,7 +39,10 @@ export async function probeSamples(config: Config, runner: Runner): Promise<Samp
   return { outline: { ...outline, holdsJobs }, result }
 }
 
-/** `isBlocked`: the controller cannot reach its pods, and acts on no change. */
+/**
+ * Tries the candidate changes on the controller. `isBlocked` means that the controller cannot reach its pods,
+ * and acts on no change.
+ */
 async function probeWith(
   config: Config,
   runner: Runner,
@@ -49,7 +53,7 @@ async function probeWith(
   const effective: SampleChange[] = []
   const ignored: SampleChange[] = []
   const candidate = (): SampleChange | undefined => outline.changes[effective.length + ignored.length]
-  // A controller notes every change in the status of the sample itself.
+  // Ignore writes to the sample's own kind, because a controller records every change in the sample's status.
   const hasEffect = ({ writes }: Monitor['step']): boolean =>
     writes.some(({ kind }) => kind !== candidate()?.sample.kind)
   const attempt: PreparedStep = {
@@ -81,7 +85,8 @@ async function probeWith(
       ...plan,
       waitMs: (step, monitor) => {
         if (step < 2) return plan.waitMs?.(step, monitor)
-        // The next change must not get the credit for this one's writes.
+        // Wait until the controller is quiet, so that its writes for this change are not attributed to the
+        // next change.
         const isOver = effective.length === changesMax - 1 || monitor.quietMs >= config.settleMs / 4
         return hasEffect(monitor.step) && isOver ? 0 : config.settleMs
       },

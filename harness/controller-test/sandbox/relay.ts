@@ -16,8 +16,9 @@ const options = { allowHalfOpen: true, noDelay: true }
 const retryMs = 25
 
 /**
- * A connection is closed if its target refuses it for longer than `patienceMs`. Waiting for a restarting
- * webhook server keeps the built-in controllers from backing off, which would look like the controller's bug.
+ * Opens a relay. A connection is closed if its target refuses it for longer than `patienceMs`. The relay
+ * waits for a restarting webhook server, because the built-in controllers would otherwise back off, and that
+ * delay would look like a bug in the user's controller.
  */
 export async function openSandboxRelay(
   from: RelayAddress,

@@ -23,7 +23,7 @@ export interface AgentConfig {
   readonly network: { readonly apiserverAddress: string; readonly hasStubs: boolean } | undefined
 }
 
-/** Without a port, the lookup of `host` failed. */
+/** A connection that failed. Without a `port`, it was the DNS lookup of `host` that failed. */
 export interface Unreachable {
   readonly host: string
   readonly port?: number
@@ -52,7 +52,7 @@ for (const { from, to, patienceMs } of relays) await openSandboxRelay(from, () =
 if (network) {
   const socket = createSocket('udp4', (query, from) => socket.send(answer(query), from.port, from.address))
   await once(socket.bind(53, '127.0.0.1'), 'listening')
-  // Without nft, only the controller's own output tells of refused connections.
+  // Ignore a failure of nft. Refused connections then show only in the controller's own output.
   await nft(refusalRules).then(
     () => {
       void reportRefusals().catch(() => {})

@@ -131,7 +131,7 @@ export class ControllerSandbox {
     this.#agent?.kill('SIGKILL')
     await this.#agent?.exited
     for (const relay of this.#relays.splice(0)) relay.close()
-    // The bind mounts never existed in this process's mount namespace.
+    // Removing the tree is safe, because the bind mounts never existed in this process's mount namespace.
     removeTree(this.#directory)
   }
 
@@ -174,7 +174,8 @@ export class ControllerSandbox {
       )
       inner.push({ from: { host: '0.0.0.0', port }, to })
     }
-    // A listener on one address would keep a stub or a webhook server from listening on all of them.
+    // Relay the API's Service address only if its port is free. A listener on that one address would keep a
+    // stub or a webhook server from listening on all addresses.
     if (!(apiService.port in stubs) && !servedPorts.includes(apiService.port))
       inner.push({ from: apiService, to: socket(`out-${innerApiPort}`) })
     for (const port of new Set(servedPorts)) {

@@ -35,7 +35,7 @@ VARIABLES log,      \* For each revision, the kind that it has changed.
           seen,     \* For each cache that this run has read, what it saw.
           began,    \* History: the store's revision when the decision began.
           series,   \* The irreversible writes of this run.
-          isSound   \* History: each of these writes rested on one state that is no older than the decision.
+          isSound   \* History: each irreversible write was based on one state that is no older than the decision.
 
 caches == <<content, version>>
 barrier == <<members, answer, snapshot>>

@@ -116,7 +116,7 @@ Next == \/ Append \/ Sync \/ Apply \/ Release \/ BeginCheckpoint \/ BeginInstall
 
 Spec == Init /\ [][Next]_vars
 
-\* Both hold in every state, because the power can fail in any.
+\* Both invariants must hold in every state, because the power can fail in any state.
 CanStart ==
     \A file \in files :
         /\ flushed[file.database] >= file.index

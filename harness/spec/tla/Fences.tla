@@ -70,7 +70,8 @@ Cancel ==
        ELSE phase' = (IF IsOwn THEN "written" ELSE "unknown") /\ UNCHANGED <<revision, fence>>
     /\ UNCHANGED <<object, expected, attempts, delayed, hadUnknown, effects>>
 
-\* Another client may write the very same bytes. The fence is shared with a namesake, or used again later.
+\* Another client may write the very same bytes. The fence is shared with an apiserver of the same name,
+\* or used again later.
 Others ==
     /\ revision < RevisionMax /\ revision' = revision + 1
     /\ \/ object' \in {Put("new"), Put("other"), Absent} /\ UNCHANGED fence
@@ -82,6 +83,6 @@ Spec == Init /\ [][Attempt \/ Arrive \/ Cancel \/ Others]_vars
 
 AtMostOnce == effects <= 1
 WrittenIsTrue == phase = "written" => effects = 1
-\* It holds in every later state too, so a refused write never takes effect.
+\* This invariant holds in every later state too, so a refused write never takes effect.
 RefusedIsTrue == phase = "refused" => effects = 0
 =============================================================================

@@ -121,7 +121,7 @@ Retire(m, old, new) ==
     LET term == old.term
     IN IF Stored(old, term) > Stored(new, term) THEN Put(acked, <<term, m>>, Acked(m, term)) ELSE acked
 
-\* Sends what `new` adds to `old`, if `isDue` says that this is the time for its rule.
+\* Sends the messages that `new` adds to `old`, each only if `isDue` is true for the message's rule.
 Publish(m, old, new, isDue(_)) ==
     LET isNew == new.vote # None /\ <<new.term, new.vote>> # <<old.term, old.vote>>
     IN /\ requests' = IF isNew /\ new.vote = m /\ isDue("sync-before-request")

@@ -6,10 +6,10 @@ EXTENDS Raft, TLC
 
 CONSTANTS Candidates,   \* By term: the members that may campaign in it.
           Reached,      \* By term: the members that get its vote requests and entries.
-          BusyTerms,    \* Those whose leaders append more than their empty entry.
-          ProposalsMax, \* By each such leader.
+          BusyTerms,    \* The terms whose leaders append more than their empty entry.
+          ProposalsMax, \* The most proposals of each such leader.
           Confs,        \* The configurations that a leader may propose.
-          ChangesMax,   \* In one log.
+          ChangesMax,   \* The most membership changes in one log.
           PendingMax,   \* The writes of one member that are not yet durable.
           Features      \* Of "crashes", "snapshots", "reads", "step-downs", "any-order", and
                         \* "commits", without which followers learn only of committed membership changes.
@@ -43,7 +43,7 @@ Step(m) ==
 Next == \E m \in Members : Step(m) /\ Len(writes'[m]) <= PendingMax
 Spec == Init /\ [][Next]_vars
 
-\* Leaves out what can have no further effect, so that states which differ only in that count once.
+\* Omits the parts of a state that have no further effect, so that states which differ only there count once.
 View ==
     LET mayWin(m, term) == disk[m].term < term \/ (mem[m].term = term /\ role[m] = "candidate")
         mayVote(term) == \E m \in Members : disk[m].term < term \/ (disk[m].term = term /\ disk[m].vote = None)

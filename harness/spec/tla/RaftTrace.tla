@@ -43,6 +43,6 @@ Next ==
 
 Spec == Init /\ position = 0 /\ [][Next]_<<vars, position>>
 
-\* Spares TLC the fingerprint of every log in every state.
+\* Saves TLC from computing the fingerprint of every log in every state.
 Position == position
 =============================================================================

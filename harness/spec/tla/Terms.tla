@@ -17,11 +17,11 @@ Rules == {"check-term",        \* An apiserver refuses a write whose term is not
           "compare-lease",     \* The write's transaction compares the revision of the Lease that was checked.
           "fail-closed",       \* An apiserver that cannot fence does not understand a fenced write.
           "need-promise",      \* Only a holder that promises to fence its writes is replaced early.
-          "bind-record",       \* A record is void once a holder that does not know it has written the Lease.
+          "bind-record",       \* A record is void once the Lease is written by a holder that is unaware of records.
           "drain-first",       \* A holder promises only when its unfenced writes have ended.
           "withdraw-first",    \* A holder sends unfenced writes only after it has withdrawn its promise.
           "fresh-caches",      \* A leader asks its caches to catch up only after it has acquired the Lease.
-          "read-revision",     \* The apiserver takes the goal of that from a consistent read, not from its own cache.
+          "read-revision",     \* The apiserver takes the caches' goal from a consistent read, not from its own cache.
           "await-bookmark",    \* The leader acts only when its caches have reached the goal.
           "defer-calls",       \* After an early takeover, outside calls wait for the predecessor's duration.
           "inherit-overlap"}   \* A leader that is still waiting passes that wait on to its successor.
@@ -33,7 +33,7 @@ VARIABLES lease,    \* `holder` is the current term. `record` is the term that i
           expired,  \* The terms whose duration has passed, or whose leader has released the Lease.
           waits,    \* By term: the earlier terms that must expire before it makes outside calls.
           cache,    \* By term: the number of applied writes that its caches include.
-          goal,     \* By term: the number that they must reach, or -1 before it has asked.
+          goal,     \* By term: the number that its caches must reach, or -1 before its leader has asked.
           requests, \* Writes in flight. `checked` is the Lease's revision when an apiserver checked the term,
                     \* and `known` is what the sender's caches included.
           sent,

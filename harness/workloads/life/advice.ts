@@ -33,7 +33,7 @@ export interface AdviceSite {
   repair(machine: string, command: string): Promise<void> | void
 }
 
-/** How deep advice is followed, because the advice of an error can lead to another error. */
+/** The limit on nested advice. A command that was advised can fail, and print advice of its own. */
 const depthMax = 3
 const addressPattern = /\d+\.\d+\.\d+\.\d+/g
 
@@ -51,7 +51,7 @@ export async function tendOnce(site: AdviceSite): Promise<boolean> {
   return isHealthy
 }
 
-/** Runs each fix that applies, in order. Returns whether there was one. */
+/** Runs each fix that applies, in order. Returns whether any fix applied. */
 export async function followAdvice(
   site: AdviceSite,
   here: string,

@@ -37,7 +37,10 @@ const statesAfter: Readonly<Record<string, string>> = {
 }
 
 export class CommandClaims {
-  /** False after an event whose effect on other faults is unspecified, until the cluster is healthy. */
+  /**
+   * Whether the checker knows which faults are active. It is false from an event whose effect on other faults
+   * is unspecified, until the cluster is healthy again.
+   */
   knowsAllFaults = true
   readonly #observer: LifeObserver
   readonly #ledger: LifeLedger
@@ -109,8 +112,8 @@ export class CommandClaims {
     const hasChanged = action === 'heal' ? touched.length > 0 : hit.some((one) => before(one) !== after(one))
     const isReached = action === 'heal' || !changed || hit.some((one) => after(one) === statesAfter[action])
     sometimes('life: a fault command changes nothing', !hasChanged)
-    // The report must match the processes. A machine is an exception: pausing it or cutting its power can be
-    // a change even if its processes are in that state already.
+    // The command's report must match the processes. A whole machine is an exception: pausing it or cutting
+    // its power can count as a change even if its processes are in that state already.
     if (
       (changed === hasChanged && isReached) ||
       (changed && (hit.length > 1 || args.includes('--power-off')) && before(name) !== 'running')
@@ -167,7 +170,10 @@ export class CommandClaims {
       await checkTolerance(observer, this.#ledger, status)
   }
 
-  /** Describes a fault that is active, and that no problem names. */
+  /**
+   * Describes an active fault that none of the status's problems mentions. Undefined if there is no such
+   * fault.
+   */
   findUnnamed({ problems }: ClusterStatus): string | undefined {
     const text = problems.map(({ message }) => message).join('; ')
     // The name of a machine or a node stands for its processes too.

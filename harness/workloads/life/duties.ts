@@ -1,6 +1,7 @@
 /**
- * The oracle "no difference": the duties of the kubelet, the proxy and the controllers towards a live pod,
- * each probed on the pod that has lived through everything so far.
+ * The oracle "no difference": after an event, the kubelet, the proxy and the controllers must still do
+ * everything that a running pod needs. Each such duty is tested on the `survivor`, the pod that has lived
+ * through all events so far.
  */
 import { tokenReviews } from '../../../lib/api/authentication/token-review.ts'
 import { configMaps } from '../../../lib/api/core/config-map.ts'
@@ -38,7 +39,10 @@ export async function checkDuties(observer: LifeObserver, value: string, random:
   if (random.int(observer.site.isTimeVirtual ? 3 : 12) === 0) await checkRestart(observer, random)
 }
 
-/** Each volume follows its source, even while the source of another one is missing. */
+/**
+ * Checks that each volume is updated when its ConfigMap or Secret changes, even while the source of another
+ * volume is missing.
+ */
 async function checkVolumes(observer: LifeObserver, value: string, random: Random): Promise<void> {
   const follows = (volume: string) =>
     observer.eventually(oracle, `an update of the volume ${volume}`, async () =>
@@ -67,7 +71,10 @@ async function checkVolumes(observer: LifeObserver, value: string, random: Rando
   })
 }
 
-/** A probe's result reaches the pod's status, the EndpointSlice, and the Service's traffic. */
+/**
+ * Checks that a readiness probe's result reaches the pod's status, the EndpointSlice, and the Service's
+ * traffic.
+ */
 async function checkReadiness(observer: LifeObserver): Promise<void> {
   for (const isReady of [false, true])
     await observer.eventually(oracle, `${survivor} to become ${isReady ? '' : 'un'}ready`, async () => {
@@ -92,7 +99,7 @@ async function differsInReadiness(observer: LifeObserver, isReady: boolean): Pro
   return problem && `${problem}; ${JSON.stringify(pod.status.containerStatuses?.[0]?.state ?? pod.status)}`
 }
 
-/** The containers that the statuses call running are exactly those that have processes. */
+/** Checks that the containers reported as running in pod statuses are exactly those that have processes. */
 function checkStatuses(observer: LifeObserver): Promise<void> {
   return observer.eventually(oracle, 'statuses that say what runs', async () => {
     const reported = (await observer.all(pods).list()).items
@@ -103,7 +110,7 @@ function checkStatuses(observer: LifeObserver): Promise<void> {
   })
 }
 
-/** The container starts again after it has exited, or has failed its liveness probe. */
+/** Checks that the container restarts after it has exited, or has failed its liveness probe. */
 async function checkRestart(observer: LifeObserver, random: Random): Promise<void> {
   const count = async () => (await observer.pod(survivor)).status.containerStatuses?.[0]?.restartCount ?? 0
   const before = await count()
@@ -113,7 +120,10 @@ async function checkRestart(observer: LifeObserver, random: Random): Promise<voi
   await observer.eventually(oracle, `${survivor} to restart once`, hasRestarted, restartWithinMs)
 }
 
-/** Remembers how far each pod has come. A pod's life never runs backwards. */
+/**
+ * Remembers each pod's final phase and restart counts, and checks that the phase stays and that no count
+ * falls.
+ */
 export class PodHistory {
   readonly #restarts = new Map<string, number>()
   readonly #phases = new Map<string, string>()

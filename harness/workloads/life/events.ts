@@ -58,7 +58,7 @@ const restarts: readonly Row[] = [
 /** The events that begin a round, and those that follow before the cluster has recovered. */
 const mixes = {
   life: {
-    // The row for the kubelet is there because only its restart adopts running pods.
+    // The kubelet has an extra row, because only a restart of the kubelet alone makes it adopt running pods.
     first: [...accidents, ['kill', 4, ['n1']], ...mishaps, ['command', 3, [...members, survivorTarget]]],
     later: [...accidents, ...commands, podCommands],
     laterMax: 3,
@@ -69,7 +69,10 @@ const mixes = {
 
 export type Mix = keyof typeof mixes
 
-/** The latest start of an event. The work that precedes it stays at its peak for about this long. */
+/**
+ * The latest start of an event, counted from the start of its round. The work that a round starts stays at
+ * its peak for about this long.
+ */
 const offsetMaxMs = 2500
 /** The pauses after an event. */
 const shortMs = [10, 100, 2500]
@@ -101,8 +104,8 @@ export function sampleEvents(
 }
 
 /**
- * A round that forks the store, which chance would take too long to do. Two members elect a leader without
- * writes that the third has acknowledged.
+ * A scripted round that forks the store, because random rounds would rarely do so. Two members elect a leader
+ * that lacks writes which the third member has acknowledged.
  */
 const forks = fc
   .shuffledSubarray(members, { minLength: 3 })

@@ -16,7 +16,7 @@ interface Write {
   readonly follows: number
 }
 
-/** What a confirmation prompt, or the choice of a backup, gives up. */
+/** The loss of data that the user accepts by confirming a prompt, or by choosing a backup. */
 export interface Waiver {
   /** The new store must have the writes up to this revision. */
   readonly keptRevision: number
@@ -30,7 +30,7 @@ const prefix = '/writes/'
 export class LifeLedger {
   /** The loss that the user has accepted. It applies only if the store is replaced before the next check. */
   waiver: Waiver | undefined
-  /** The writes above this revision may be on either side of a fork, until the next check. */
+  /** The writes above this revision may belong to either history of a fork. The next check resets it. */
   forkRevision = Number.POSITIVE_INFINITY
   /** For each kind of file, the rounds in which one was reported as stored. */
   readonly rounds: Record<'row' | 'image' | 'backup', number[]> = { row: [], image: [], backup: [] }
@@ -70,7 +70,11 @@ export class LifeLedger {
     return revision !== undefined
   }
 
-  /** Call it when the cluster is healthy. @throws LifeViolation */
+  /**
+   * Checks that the store has every acknowledged write whose loss was not accepted. Call this when the
+   * cluster is healthy.
+   * @throws LifeViolation
+   */
   async checkWrites(): Promise<void> {
     const observer = this.#observer
     const writes = this.#writes.filter((write) => !this.#waived.has(write))
@@ -83,8 +87,8 @@ export class LifeLedger {
     for (const write of writes)
       if (waiver && write.revision > waiver.keptRevision && write.revision < firstRevision)
         this.#waived.add(write)
-    // A write after a fork may be lost with its history. A write that survived must stay, but its revision
-    // need not be unique, because both histories assigned revisions.
+    // A write after a fork may be lost together with the history that has it. A write that survived must
+    // stay, but its revision need not be unique, because both histories assigned revisions.
     for (const write of writes.filter(({ revision }) => revision > this.forkRevision)) {
       this.#forked.add(write)
       if (!stored.has(write.name)) this.#waived.add(write)
@@ -124,7 +128,11 @@ export class LifeLedger {
     return [() => this.write(), ...files]
   }
 
-  /** `newcomer` is a running pod with a container for each of `images`. @throws LifeViolation */
+  /**
+   * Checks that the stored files, images and backups can be read. `newcomer` is a running pod with a
+   * container for each of `images`.
+   * @throws LifeViolation
+   */
   async checkFiles(newcomer: string, images: readonly number[]): Promise<void> {
     const observer = this.#observer
     const { platform, root } = observer.machine
@@ -143,8 +151,8 @@ export class LifeLedger {
       }
       return problems.find(Boolean)
     })
-    // Put the root before each path only at the end. `readBackup` resolves symbolic links, and the root of a
-    // real machine is such a link.
+    // Prefix each path with the machine's root only in the file calls. `readBackup` resolves symbolic links,
+    // and the root of a real machine is such a link.
     const files: Files = {
       ...platform.files,
       stat: (path) => platform.files.stat(root + path),
@@ -165,7 +173,10 @@ export class LifeLedger {
     return kvs.map((kv) => Buffer.from(kv.key).toString().slice(prefix.length))
   }
 
-  /** No revision repeats. Among `ordered`, a write that starts after another has ended gets a higher one. */
+  /**
+   * Checks that no revision repeats. Among `ordered`, a write that starts after another has ended must get a
+   * higher revision.
+   */
   #checkRevisions(ordered: ReadonlySet<Write>): void {
     const seen = new Set<number>()
     const highest = [0]

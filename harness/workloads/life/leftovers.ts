@@ -1,6 +1,7 @@
 /**
- * The oracle "nothing is left over": each address, mount, file, cgroup and rule has an owner that exists. No
- * cleanup may take the address of a running pod, which the next pod would then get too.
+ * The oracle "nothing is left over": each address, mount, file, cgroup and rule has an owner that exists.
+ * Conversely, no cleanup may release the address of a running pod, because the next pod would then get the
+ * same address.
  */
 import { persistentVolumes } from '../../../lib/api/core/persistent-volume.ts'
 import { isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'

@@ -1,4 +1,4 @@
-/** Checks that a cluster is as good after each event of its life as before. See `README.md`. */
+/** Checks that a cluster works as well as before after each event of its life. See `README.md`. */
 import { deployments } from '../../../lib/api/apps/deployment.ts'
 import { statefulSets } from '../../../lib/api/apps/stateful-set.ts'
 import { jobs } from '../../../lib/api/batch/job.ts'
@@ -65,7 +65,11 @@ export class Life<M extends LifeMachine = LifeMachine> {
     })
   }
 
-  /** Plays a round: overlapping events during new work, the recovery, all oracles. @throws LifeViolation */
+  /**
+   * Plays a round: starts new work, injects the overlapping events, waits for the recovery, and runs all
+   * oracles.
+   * @throws LifeViolation
+   */
   async suffer(round: readonly Fault[], perform?: Perform): Promise<void> {
     const { observer, operator, ledger } = this
     const { clock } = observer.machine.platform
@@ -78,8 +82,8 @@ export class Life<M extends LifeMachine = LifeMachine> {
     for (const event of round) {
       this.log(`round ${this.#round} ${describeFault(event)}`)
       await observer.sleep(event.atMs)
-      // Finish the work first, because whatever is stored between a copy and its return would rightly be
-      // lost.
+      // Finish the work first. These events copy a directory and put the copy back later, so whatever is
+      // stored in between would rightly be lost.
       if (event.kind === 'old-copy' || event.kind === 'move-directory') await work
       // Vary which kind of file is stored last, because the sync of a later file could hide a missing sync.
       if (event.when === 'stored') {
@@ -134,7 +138,7 @@ export class Life<M extends LifeMachine = LifeMachine> {
     return status
   }
 
-  /** Returns what the event has hit. */
+  /** Injects one event, and returns the names of the targets that it has hit. */
   async #inject(event: Fault, perform: Perform | undefined): Promise<readonly string[]> {
     const { observer, operator, ledger } = this
     const { machine } = observer
@@ -148,8 +152,8 @@ export class Life<M extends LifeMachine = LifeMachine> {
       !machine.processes().some(({ name }) => name === event.target)
     )
       return []
-    // While another member is down, a member that returns to an old copy forgets writes for whose majority it
-    // was needed. The store may then fork.
+    // The store may fork if a member is put back from an old copy while another member is down. The reverted
+    // member forgets writes that had a majority only because of it.
     if (event.kind === 'old-copy' && event.when) ledger.forkRevision = ledger.highestRevision
     await (event.kind === 'operation' && perform ? perform(event) : operator.suffer(machine, event))
     return [event.target]

@@ -104,8 +104,8 @@ async function revertMember(observer: LifeObserver, name: string): Promise<void>
   const putBack = await machine.copy(directory)
   await machine.skedia('start', name)
   await observer.eventually('the advice works', `${name} to catch up`, async () => {
-    // Cause writes that the copy lacks. The stand-ins of the apiservers write all the time, so waiting is
-    // enough.
+    // Make writes that the copy lacks. The stand-ins of the apiservers write all the time, so with them it is
+    // enough to wait.
     if (observer.site.withStore) await observer.sleep(2000)
     else
       await observer
@@ -148,7 +148,8 @@ async function fillStore(observer: LifeObserver): Promise<Undo> {
     metadata: { generateName: 'filler-', labels: fillerLabels },
     stringData,
   } as const
-  // Go on until four refusals in a row. The first ones do not last, as they make the apiservers compact.
+  // Go on until four writes in a row are refused. The first refusals are temporary, because they make the
+  // apiservers compact the store.
   for (let count = 0, refusals = 0; refusals < 4; count += 1) {
     if (count > 400) throw new LifeViolation('nothing lost', 'the quota refuses nothing')
     const refusal = await observer

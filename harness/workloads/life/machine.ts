@@ -68,18 +68,21 @@ export interface LifeMachine {
   isolate?(): () => Promise<void>
   /** Blocks the connections of a process to a port, and returns a function that unblocks them. */
   block?(from: string, port: number): () => Promise<void>
-  /** Writes a file that the user brings along. */
+  /** Writes a file that the user copies to the machine, such as a backup. */
   provide(path: string, content: Uint8Array): void
-  /** Ends all processes, empties the memory and boots. `losesUnsynced` makes it a power cut. */
+  /**
+   * Ends all processes, discards everything in memory and boots again. With `losesUnsynced`, this is a power
+   * cut.
+   */
   reboot(options: { readonly losesUnsynced: boolean }): Promise<void>
   stepClock(offsetMs: number): void
-  /** Resolves with a function that makes the disk well again. */
+  /** Injects a disk fault, and resolves with a function that ends it. */
   impairDisk(trouble: DiskTrouble): Promise<() => Promise<void>>
   /** Like `impairDisk`, for a directory that is a file system of its own. */
   makeReadOnly(directory: string): Promise<() => Promise<void>>
   /** Covers a directory with an empty one, and resolves with a function that uncovers it. */
   hide(directory: string): Promise<() => Promise<void>>
-  /** Resolves with a function that puts the copy in place of what is then at `to`. */
+  /** Copies a directory, and resolves with a function that replaces whatever is at `to` with the copy. */
   copy(directory: string): Promise<(to: string) => Promise<void>>
   remove(directory: string): Promise<void>
 }

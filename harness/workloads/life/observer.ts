@@ -40,13 +40,13 @@ export class LifeObserver<M extends LifeMachine = LifeMachine> {
     this.site = site
   }
 
-  /** The machine at which the user sits. */
+  /** The machine on which the user runs commands. */
   get machine(): M {
     const { machines } = this.site
     return defined((machines.length > 1 && this.controlPlane[0]) || machines[0], 'a machine')
   }
 
-  /** The machines that belong to the cluster. One that lost power early in its `join` does not. */
+  /** The machines that belong to the cluster. A machine that lost power early in its `join` does not. */
   get enrolled(): readonly M[] {
     return this.site.machines.filter((machine) => this.definitionOf(machine))
   }

@@ -1,4 +1,7 @@
-/** The oracle "the advice works": a simulated administrator does only what Skedia prints, until ✓. */
+/**
+ * The oracle "the advice works": a simulated administrator follows only the advice that Skedia prints, until
+ * `status` shows ✓.
+ */
 import { clusterPaths } from '../../../cluster/definition/cluster-file.ts'
 import type { ClusterStatus } from '../../../cluster/supervisor/cluster-status.ts'
 import type { FaultKind, UntimedFault } from '../../../lib/faults/fault.ts'
@@ -15,7 +18,7 @@ import { LifeViolation, type LifeObserver } from './observer.ts'
 
 const oracle = 'the advice works'
 
-/** For each fault that lasts, the advice that makes the operator end it. */
+/** For each kind of lasting fault, the printed command that makes the operator end the fault. */
 const remedies: Partial<Record<FaultKind, RegExp>> = {
   'full-disk': /^df -h /,
   'no-inodes': /^df -i /,
@@ -88,8 +91,8 @@ export class LifeOperator implements AdviceSite {
       return this.#stopping.size === 0 && !observer.enrolled.some(hasJournal)
     }
     const tend = async () => {
-      // Ask a second time if an operation could end meanwhile, or if the ✓ rests on other machines'
-      // heartbeats.
+      // Ask for the status a second time if an operation could end during the first request, or if the ✓
+      // depends on other machines' heartbeats.
       const isFinal = observer.site.machines.length === 1 && isIdle()
       const isHealthy = (await tendOnce(this)) && isIdle() && (isFinal || (await tendOnce(this)))
       return !isHealthy && `${this.#complaint}.`
@@ -128,8 +131,8 @@ export class LifeOperator implements AdviceSite {
     // Ignore a shortage of CPU, which the machine that runs the test may really have.
     const problems = outcome.status?.problems.filter(({ code }) => code !== 'cpu-shortage')
     const advice = problems?.map((problem) => this.#choose(problem)) ?? outcome.advice
-    // A refusal that redirects a recovery to another machine does not count, because the user chose to
-    // recover.
+    // Do not count a refusal that only redirects a recovery to another machine, because it was the user who
+    // chose to recover.
     const advisesRecovery = advice
       .flat()
       .some(({ command, why }) => command.includes('skedia recover') && !why)
@@ -144,7 +147,11 @@ export class LifeOperator implements AdviceSite {
     return { ...outcome, advice }
   }
 
-  /** The fixes to follow. A fork has a sequence for each history, so choose one. @throws LifeViolation */
+  /**
+   * The fixes to follow for a problem. A fork has one sequence of fixes for each history, so choose one
+   * sequence.
+   * @throws LifeViolation
+   */
   #choose({ code, message, fixes }: ReportedProblem): ReportedProblem['fixes'] {
     if (code === 'member-link-blocked') sometimes('life: status reports a firewall')
     if (code !== 'member-forked') return fixes

@@ -1,4 +1,4 @@
-/** What the fault commands and `status` say about a pod, against the processes in its cgroups. */
+/** Compares what the fault commands and `status` say about a pod with the processes in the pod's cgroups. */
 import { isOfKind } from '../../../lib/faults/active/fault-target.ts'
 import { containerPids } from './leftovers.ts'
 import { LifeViolation, type LifeObserver } from './observer.ts'
@@ -14,7 +14,10 @@ export function podStateOf(observer: LifeObserver): PodState {
   return new Map(pids.map((pid) => [pid, observer.machine.isStopped(pid)]))
 }
 
-/** Whether the pod has a freeze of its own. A paused kubelet may mean that its whole machine is frozen. */
+/**
+ * Whether the pod itself was paused. If a kubelet is paused too, the pod may be frozen only as part of its
+ * whole machine.
+ */
 export function isFrozenAlone(observer: LifeObserver): boolean {
   const hasFrozenNode = observer.machine
     .processes()

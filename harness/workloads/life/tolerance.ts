@@ -30,8 +30,8 @@ export async function checkTolerance(
     await signal('SIGCONT')
   }
   const machines = machinesOf(observer.cluster).filter(({ role }) => role === 'control-plane')
-  // The Job must also avoid failed nodes. The scheduler uses one until it is NotReady, and a pod on it moves
-  // only after five minutes.
+  // The Job must also avoid failed nodes. The scheduler uses a failed node until the node is NotReady, and a
+  // pod on it is evicted only after five minutes.
   const unready = status.processes.filter(({ kind, ready }) => kind === 'kubelet' && !ready)
   for (const lost of subsetsOf(machines, toleratesLosingMachines)) {
     sometimes('life: a machine that may be lost is frozen')

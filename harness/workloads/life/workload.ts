@@ -24,7 +24,7 @@ export const lifePrograms = {
   idle: 'sleep 2000000000 & trap exit TERM; wait',
   succeed: 'sleep 1',
   fail: 'exit 1',
-  /** As process 1 without a handler, it ignores SIGTERM. */
+  /** Ignores SIGTERM, because it runs as process 1 without a handler. */
   linger: 'exec sleep 2000000000',
 } as const
 
@@ -49,7 +49,10 @@ export function sampleSecretOf(value: string): Secret {
   return { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'keys' }, stringData: { value } }
 }
 
-/** The pod that lives through everything. It has a volume of each kind, each mounted under its name. */
+/**
+ * The pod that lives through all events. It has a volume of each kind, each mounted at a path with the
+ * volume's name.
+ */
 export const survivor = 'db-0'
 
 const volumes = [

@@ -22,7 +22,7 @@ const running = (name: string, script: string, more: object = {}) => ({
   ...more,
 })
 const cpus = (cpu: string) => ({ resources: { requests: { cpu } } })
-/** Without requests, so that the other constraint decides. */
+/** Removes the resource requests, so that the variant's other constraint decides the placement. */
 const small = { 'container.resources': null }
 const port = (more: object) => ({
   ...small,
