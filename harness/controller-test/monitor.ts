@@ -193,9 +193,9 @@ export class Monitor {
   }
 
   /**
-   * If the cluster is visibly in transition, the longest time that one of its pods takes to become ready, and
-   * otherwise undefined. It is in transition if an object is terminating or has lost its owners, or if a pod
-   * will become ready or complete.
+   * Undefined unless the cluster is visibly in transition: an object is terminating or has lost its owners,
+   * or a pod will become ready or complete. During a transition, returns the longest time that a pod takes to
+   * become ready.
    */
   transitionDelayMs(): number | undefined {
     const { objects } = this.#parts.observer

@@ -49,8 +49,8 @@ export function followObservation(state: SpecState, seen: MemberObservation): Ne
 }
 
 /**
- * Searches for an order of the event's entries and votes that the model allows. It tries entries before votes
- * first, so that an old leader can count every acknowledgement that it may have seen.
+ * Searches for an order of the event's entries and votes that the model allows. It prefers orders with the
+ * entries before the votes, so that an old leader can count every acknowledgement that it may have seen.
  */
 function explain(
   start: SpecState,

@@ -70,8 +70,8 @@ const mixes = {
 export type Mix = keyof typeof mixes
 
 /**
- * The latest start of an event, counted from the start of its round. The work that a round starts stays at
- * its peak for about this long.
+ * The latest start of an event, counted from the start of its round or from the previous event. The work that
+ * a round starts stays at its peak for about this long.
  */
 const offsetMaxMs = 2500
 /** The pauses after an event. */
