@@ -29,7 +29,7 @@ export interface ControllerManagerStatus {
 
 export interface ControllerManager extends Component {
   isLeading(): boolean
-  /** Why some or all controllers cannot work although the process runs, if they cannot. */
+  /** Why some or all controllers cannot work although the process runs. Undefined if all can. */
   stall(): string | undefined
   /** The deletions that wait because a kind cannot be read. */
   waits(): readonly string[]
@@ -74,8 +74,8 @@ export async function startControllerManager(
   }
   const running = (): RunningContext | undefined => (latest?.term.hasBegun ? latest.context : undefined)
   const { client, identity, leaderElection: settings, isOnlyReplica: isAlone } = config
-  // Resign only if many controllers are stalled. A new term also restarts those that work, and cures nothing
-  // if the stored data is at fault.
+  // Resign only if many controllers are stalled. A new term also restarts the controllers that work, and does
+  // not help if the stored data is at fault.
   const obstacle = (): string | undefined => {
     const stalls = [...(running()?.stalls('broken').values() ?? [])]
     return stalls.length >= chosen.length * stalledShareMax ? stalls[0] : undefined

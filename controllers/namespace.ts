@@ -130,9 +130,11 @@ export const namespaceController: ControllerDefinition = {
 
 async function reconcile(context: ReconcileContext, namespace: Namespace): Promise<ReconcileResult | void> {
   const { name, deletionTimestamp } = namespace.metadata
-  // Pods take longest. This read queues the namespace as soon as one of them has gone.
+  // Pods take longest to delete. This read makes the framework queue the namespace as soon as one of its pods
+  // is gone.
   context.read(podResource).only(existence).list(name)
-  // The barrier comes first, or it would interrupt the lists of all kinds, and they would be repeated.
+  // Pass the barrier before listing anything. Otherwise the first deletion would interrupt the run, and the
+  // lists of all kinds would be repeated.
   const remains = await context.irreversibly(() => deleteContent(context, name))
   const conditions = namespaceConditions(namespace, remains, context.now())
   let latest = namespace
@@ -174,7 +176,10 @@ async function deleteContent(context: ReconcileContext, namespace: string): Prom
   return { ...remains, failures: remains.failures.toSorted(), unknown }
 }
 
-/** The apiserver's default limit for a request. A collection's objects are deleted one by one. */
+/**
+ * The apiserver's default timeout for a request. Deleting a collection can take that long, because its
+ * objects are deleted one by one.
+ */
 const collectionTimeoutMs = 60_000
 
 interface MutableRemains {

@@ -82,7 +82,7 @@ export const nodeIpamController: ControllerDefinition = {
   },
 }
 
-/** By the node's uid, the ranges of a write that has failed, and may still take effect. */
+/** The ranges of each failed write that may still take effect, by the node's uid. */
 type Offers = Map<string, readonly string[]>
 
 async function assign(

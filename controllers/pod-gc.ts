@@ -31,7 +31,7 @@ export interface ObservedPods {
 }
 
 export interface PodGcPlan {
-  /** Their node is gone: marked failed, then deleted. */
+  /** Pods whose node is gone. They are marked as failed, and then deleted. */
   readonly orphaned: readonly Pod[]
   /**
    * Terminating pods that no kubelet will finish, because they are unscheduled or their node is shut down.
@@ -84,7 +84,7 @@ async function collect(context: ReconcileContext): Promise<void> {
   throwIfFailed(refusal)
 }
 
-/** By name, the monotonic time since which a node has been missing. */
+/** The monotonic time since which each node has been missing, by name. */
 const noMissingNodes = (): Map<string, number> => new Map()
 
 /** Finds the pods' nodes that have been missing for the quarantine period. */

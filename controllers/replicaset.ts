@@ -154,7 +154,8 @@ async function reconcile<O extends Replicated>(
         : await deletePods(context, owner, action.pods)
   }
   const computed = replicaSetStatus(observed, failure, context.now())
-  // Keep the conditions while waiting, because such a reconcile does not learn whether a failure is over.
+  // While waiting for a pod whose creation is uncertain, keep the conditions. This reconcile attempts no
+  // write to pods, so it cannot tell whether a failure is over.
   const status = waitMs === undefined ? computed : { ...computed, conditions: stored?.conditions }
   if (!isSameStatus(status, stored)) await context.updateStatus(kind.resource, { ...object, status })
   throwIfFailed(failure)

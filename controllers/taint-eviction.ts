@@ -2,7 +2,8 @@
  * Evicts pods that do not tolerate their node's NoExecute taints, or whose toleration has expired.
  *
  * `tolerationSeconds` counts from when this leader first saw the taint, or from when the pod arrived if that
- * is later. A node taint's own `timeAdded` would shorten it: it is set before the write, which can be slow.
+ * is later. Counting from the taint's own `timeAdded` would shorten the toleration, because that time is set
+ * before the Node is written, and the write can be slow.
  *
  * Source: Kubernetes pkg/controller/tainteviction.
  */
@@ -48,7 +49,10 @@ export function evictionMs(
 
 /** A taint whose `timeAdded` is when this controller first saw it. Tolerations count from then. */
 interface SeenTaint extends Taint {
-  /** The `timeAdded` in the Node, if an earlier leader may have seen the taint. */
+  /**
+   * The taint's `timeAdded` as it is stored in the Node. It is set only if an earlier leader may have seen
+   * the taint.
+   */
   readonly inheritedAt?: string | undefined
 }
 
@@ -66,7 +70,8 @@ export const taintEvictionController: ControllerDefinition = {
   start: (setup) => {
     watchPodsByNode(setup)
     const tainted: TaintsByNode = new Map()
-    // Use handlers: a reconcile could miss that a taint was removed and added, which restarts tolerations.
+    // Use event handlers here. A reconcile could miss that a taint was removed and added again, which
+    // restarts the tolerations.
     const noteTaints = (node: Node, isInherited: boolean): void => {
       const taints = datedTaints(node, tainted.get(keyOf(node)) ?? [], { now: setup.now(), isInherited })
       if (taints.length === 0) tainted.delete(keyOf(node))
@@ -155,7 +160,10 @@ function reportCancellation(context: ReconcileContext, pod: Pod): void {
   context.recorder(controllerName).event(pod, 'Normal', 'TaintManagerEviction', message)
 }
 
-/** The third argument holds the names by which upstream's events and conditions call the controller. */
+/**
+ * Marks a pod as a disruption target, and deletes it. The third argument has the controller's names as they
+ * appear in upstream's events and conditions.
+ */
 export async function evictPod(
   context: ReconcileContext,
   pod: Pod,

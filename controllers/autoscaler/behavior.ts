@@ -105,7 +105,7 @@ function stabilize(
   const isUp = behavior !== undefined && proposedReplicas >= currentReplicas
   const past = recent(recommendations, isUp ? upSeconds : downSeconds, nowMs).map(({ replicas }) => replicas)
   const extreme = isUp ? Math.min(proposedReplicas, ...past) : Math.max(proposedReplicas, ...past)
-  // With a behavior, a window only holds a change back, and never reverses it.
+  // If the HPA has a `behavior`, stabilization may hold a change back, but never reverses its direction.
   const bound = isUp ? Math.max : Math.min
   const replicas = behavior ? bound(extreme, currentReplicas) : extreme
   const held = isUp ? heldUp : heldDown

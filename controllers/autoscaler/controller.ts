@@ -30,7 +30,10 @@ import type { Reading } from './proposal.ts'
 const syncPeriodMs = 15_000
 const component = 'horizontal-pod-autoscaler'
 
-/** The selector of each HPA's target, by the HPA's key. They show if two HPAs control the same pods. */
+/**
+ * The selector of each HPA's target, by the HPA's key. The selectors show whether two HPAs control the same
+ * pods.
+ */
 type Selectors = Map<string, string>
 
 const noHistory = (): { history?: ScaleHistory } => ({})

@@ -29,7 +29,7 @@ export interface ObservedAutoscaler {
   readonly scale: TargetScale
   /** The target's pods. */
   readonly pods: readonly Pod[]
-  /** One for each of `spec.metrics`; none where `needsMetrics` is false. */
+  /** One reading for each of `spec.metrics`. Empty if `needsMetrics` is false. */
   readonly readings: readonly Reading[]
   readonly history: ScaleHistory
   readonly nowMs: number

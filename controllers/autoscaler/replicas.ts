@@ -226,8 +226,9 @@ export function replicasByValue(
 }
 
 /**
- * For an `averageValue` target of an Object or External metric. Within the tolerance it keeps
- * `spec.replicas`. Kubernetes takes `status.replicas`, and so makes the surge of a rollout permanent.
+ * For an `averageValue` target of an Object or External metric. Within the tolerance, the result is the
+ * current `spec.replicas`. Kubernetes returns `status.replicas` instead, which makes the extra pods of a
+ * rollout's surge permanent.
  */
 export function replicasByShare(
   { currentReplicas, tolerance }: ScaledPods,

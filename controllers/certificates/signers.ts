@@ -71,7 +71,7 @@ function usageProblem(usages: readonly string[], purpose: string): string | unde
   return hasValidUsages ? undefined : `usages did not match [${[...wanted].join(', ')}]`
 }
 
-/** Why a request is not for a kubelet's client certificate. */
+/** Why a request is not a valid request for a kubelet's client certificate. Undefined if it is valid. */
 export function kubeletClientProblem(
   request: CertificateRequest,
   usages: readonly string[],

@@ -206,7 +206,10 @@ class LocalBalancers implements LoadBalancers {
     }
   }
 
-  /** Whether a node does not respond. One that refuses has only lost its proxy, and still forwards. */
+  /**
+   * Whether a node does not respond. A node that refuses the connection has only lost its proxy, and still
+   * forwards traffic.
+   */
   async #isSilent(host: string): Promise<boolean> {
     const address = { host, port: proxyHealthPort }
     try {

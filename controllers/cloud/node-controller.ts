@@ -69,7 +69,7 @@ async function initialize(context: ReconcileContext, instances: Instances, node:
   const metadata = await instances.metadata(node)
   if (!metadata) return
   const patch = initializationPatch(node, metadata)
-  // The patch replaces all taints, so it must conflict if the Node has changed.
+  // The patch replaces all taints, so make it fail with a conflict if the Node has changed.
   const { resourceVersion } = node.metadata
   await context.patch(
     nodes,

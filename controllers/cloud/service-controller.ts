@@ -67,7 +67,10 @@ function isOurs({ metadata }: Service): boolean {
   return (metadata.finalizers ?? []).includes(balancerCleanupFinalizer)
 }
 
-/** The parts of a Node that affect load balancers. Its regular status reports must not call the cloud. */
+/**
+ * The parts of a Node that affect load balancers. The Node's regular status reports must not cause calls to
+ * the cloud.
+ */
 function balancingFacts(node: Node): unknown {
   return [isNodeReady(node), isBalancerNode(node), node.status.addresses]
 }

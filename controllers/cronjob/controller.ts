@@ -127,7 +127,8 @@ async function createJob(
 
 async function deleteJob(context: ReconcileContext, cronJob: CronJob, job: Job): Promise<void> {
   const recorder = context.recorder(component)
-  // A second deletion would replace the policy of the first, and could delete pods that a user has orphaned.
+  // Do not delete the Job again. A second deletion would replace the propagation policy of the first, and
+  // could delete pods that a user has orphaned.
   if (job.metadata.deletionTimestamp !== undefined) return
   try {
     await context.delete(jobResource, job, { propagationPolicy: 'Background' })

@@ -24,15 +24,15 @@ export interface ZonedSchedule {
 export interface Due {
   /** Undefined: nothing is due. */
   readonly scheduledMs: number | undefined
-  /** Scheduled times since the last run, roughly. */
+  /** The approximate number of scheduled times since the last run. */
   readonly missed: number
   /** The next scheduled time after now; undefined when there is none in years. */
   readonly nextMs: number | undefined
 }
 
 /**
- * As in cron(8), the times that repeat after the clock steps back are skipped. A step larger than this is a
- * correction, and the schedule goes on from the new time.
+ * As in cron(8), scheduled times that repeat after the clock is set back are skipped. A step larger than this
+ * counts as a correction of the clock, and the schedule continues from the new time.
  */
 const clockCorrectionMs = 3 * 3_600_000
 
@@ -61,10 +61,12 @@ export function dueRun(
   return { scheduledMs, missed, nextMs: next(scheduledMs) }
 }
 
-/** The last scheduled time up to `nowMs`, given an earlier one. */
+/**
+ * Finds the last scheduled time up to `nowMs` by bisection. `firstMs` must be a scheduled time before then.
+ */
 function lastTimeMs(next: (afterMs: number) => number | undefined, firstMs: number, nowMs: number): number {
   let foundMs = firstMs
-  // No scheduled time lies after `limitMs` and up to `nowMs`. Scheduled times are at least a minute apart.
+  // Invariant: no scheduled time lies in (`limitMs`, `nowMs`]. Scheduled times are at least a minute apart.
   for (let limitMs = nowMs; limitMs - foundMs >= 60_000; ) {
     const middleMs = Math.floor((foundMs + limitMs) / 2)
     const laterMs = next(middleMs)

@@ -23,7 +23,7 @@ export interface ObservedCronJob {
   readonly jobs: readonly Job[]
   /** The uids of active Jobs that no longer exist. */
   readonly missing: ReadonlySet<string>
-  /** When the schedule was last edited. Its earlier times were never due. */
+  /** When the schedule was last edited. The new schedule's times before that moment were never due. */
   readonly rescheduledMs?: number | undefined
   readonly nowMs: number
 }
@@ -40,7 +40,7 @@ export interface CronJobPlan {
   readonly events: readonly CronEvent[]
   /** The Job that is due, and its time. */
   readonly run?: { readonly job: Named<Unsaved<Job>>; readonly scheduledMs: number } | undefined
-  /** Deleted before the run: the policy is Replace. */
+  /** The active Jobs to delete before the run, because the concurrency policy is Replace. */
   readonly replace: readonly ObjectReference[]
   /** Finished Jobs beyond the history limits. */
   readonly forget: readonly Job[]

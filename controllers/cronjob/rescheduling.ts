@@ -1,6 +1,7 @@
 /**
  * Finds when a CronJob's schedule or time zone was edited. The times of the new schedule before that moment
- * were never due, so they must not count as missed runs. Kubernetes starts a Job for the last of them.
+ * were never due, so they must not count as missed runs. Kubernetes does count them, and starts a Job for the
+ * last one.
  */
 import { cronJobs } from '../../lib/api/batch/cron-job.ts'
 import { valueAt } from '../../lib/api/meta/json.ts'
@@ -26,7 +27,9 @@ export async function rescheduledAtMs(
 }
 
 /**
- * An edit before this leader's term shows in the last run. The managed fields, which no cache has, date it.
+ * Finds the time of an edit that was made before this leader's term. Such an edit shows as a last run that
+ * does not fit the present schedule. Its time is in the managed fields, which are not cached, so this reads
+ * the CronJob from the apiserver.
  */
 async function earlierEditMs({ client }: ReconcileContext, cronJob: CronJob): Promise<number | undefined> {
   if (!isLastRunOffSchedule(cronJob)) return undefined

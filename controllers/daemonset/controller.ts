@@ -55,7 +55,8 @@ async function reconcile(context: ReconcileContext, set: DaemonSet): Promise<Rec
   const { clock } = context.platform
   const plan = planDaemonSet({
     set,
-    // Wake only if a node's fit changes. Nodes report their status regularly, and a reconcile reads all.
+    // Wake only if a node's fit changes. Nodes report their status regularly, and each reconcile reads all
+    // nodes.
     nodes: context
       .read(nodeResource)
       .only((node) => [node.metadata.uid, fitOf(set, node)])
@@ -75,7 +76,7 @@ async function reconcile(context: ReconcileContext, set: DaemonSet): Promise<Rec
       await deleteRevisions(context, surplus)
     }
   } finally {
-    // The status describes the pods that exist, so it is due even if a write was refused.
+    // The status describes the pods that exist, so write it even if another write was refused.
     if (!isSameStatus(plan.status, set.status))
       await context.updateStatus(daemonSets, { ...set, status: plan.status })
   }
@@ -85,8 +86,8 @@ async function reconcile(context: ReconcileContext, set: DaemonSet): Promise<Rec
 }
 
 /**
- * When to requeue for `minReadySeconds`. This counts pods, because the status counts nodes, and during a
- * surge hides a new pod that is ready but not yet available.
+ * When to requeue for `minReadySeconds`. This counts the pods instead of using the status. The status counts
+ * nodes, so during a surge it hides a new pod that is ready but not yet available.
  */
 export function untilAllAvailableMs(
   pods: readonly Pod[],
@@ -123,7 +124,8 @@ async function execute(
   }
   const owner = { owner: set, component }
   const deleteError = await deletePods(context, owner, plan.delete)
-  // After a conflict the plan is made again at once, and a backoff would keep it from deleting the pod.
+  // Start no backoff after a conflict. The reconcile runs again at once, and a backoff would keep it from
+  // deleting the pod.
   for (const { nodeName } of isConflict(deleteError) ? [] : plan.failed) {
     const count = (failures.get(nodeName)?.count ?? 0) + 1
     const delayMs = backoffMs({ baseMs: failedBackoffBaseMs, maxMs: failedBackoffMaxMs }, count - 1)
@@ -133,7 +135,7 @@ async function execute(
   throwIfFailed((await createPods(context, owner, pods)) ?? deleteError)
 }
 
-/** Also drops the entries that expired long ago. */
+/** The time left in each running backoff. This also drops the entries that expired long ago. */
 function backoffsLeftMs(failures: Failures, nowMs: number): readonly number[] {
   for (const [node, { untilMs }] of failures) if (nowMs - untilMs > failedBackoffMaxMs) failures.delete(node)
   return [...failures.values()].map(({ untilMs }) => untilMs - nowMs).filter((leftMs) => leftMs > 0)

@@ -36,7 +36,7 @@ function withDaemonTolerations(spec: PodSpec): PodSpec {
     ...daemonTolerations,
     ...(spec.hostNetwork ? [taint('network-unavailable', 'NoSchedule')] : []),
   ]
-  // If the template has a wanted toleration with `tolerationSeconds`, that limit is removed.
+  // If the template has one of the wanted tolerations with `tolerationSeconds`, remove that time limit.
   const widened = own.map(
     (known) => wanted.find((one) => deepEqual(one, { ...known, tolerationSeconds: undefined })) ?? known,
   )

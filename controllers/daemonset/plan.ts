@@ -51,7 +51,10 @@ interface NodeView {
   readonly fit: NodeFit
   /** Non-terminating pods, oldest first. */
   readonly pods: readonly Pod[]
-  /** The pod that stands for the node in the status. During a surge it is the old one, until that is gone. */
+  /**
+   * The pod that represents the node in the status. During a surge, that is the old pod for as long as it
+   * exists.
+   */
   readonly oldest: Pod | undefined
 }
 
@@ -109,7 +112,10 @@ function viewsOf(observed: ObservedDaemonSet): readonly NodeView[] {
   })
 }
 
-/** Scheduled pods come first. Of those created in the same second, an outdated one is the older. */
+/**
+ * Sorts scheduled pods first, and then the oldest first. Among pods that were created in the same second, an
+ * outdated pod counts as older.
+ */
 function byAge(observed: ObservedDaemonSet, a: Pod, b: Pod): number {
   const difference =
     (parseApiTime(a.metadata.creationTimestamp) ?? 0) - (parseApiTime(b.metadata.creationTimestamp) ?? 0)
@@ -139,8 +145,9 @@ function manageNode(observed: ObservedDaemonSet, view: NodeView): NodePlan {
 }
 
 /**
- * The duplicates: all but the oldest pod or, during a surge, all but one current and one outdated pod.
- * Unlike Kubernetes, a surge prefers an available pod to an older one, because it promises that none is lost.
+ * The duplicates: all but the oldest pod or, during a surge, all but one current and one outdated pod. Unlike
+ * in Kubernetes, an available pod is kept in preference to an older one during a surge, because a surge
+ * promises that the node never loses its available pod.
  */
 function surplusOf(observed: ObservedDaemonSet, oldestFirst: readonly Pod[]): readonly Pod[] {
   if (limitsOf(observed, 1).maxSurge === 0) return oldestFirst.slice(1)
@@ -155,14 +162,18 @@ function surplusOf(observed: ObservedDaemonSet, oldestFirst: readonly Pod[]): re
 }
 
 /**
- * Whether an outdated pod may be deleted although no working pod takes its place. A pod without the label is
- * from a release that kept such pods, and upgrading a cluster must not delete it.
+ * Whether an outdated pod may be deleted although no working pod takes its place. A pod without the
+ * generation label was created by an earlier release, which kept such pods, and upgrading a cluster must not
+ * delete it.
  */
 function mayGoUnreplaced(pod: Pod): boolean {
   return pod.metadata.labels?.[generationLabel] !== undefined
 }
 
-/** Whether a pod has the current template. The generation shows that if a collision changed the hash. */
+/**
+ * Whether a pod has the current template. The generation label also counts, because a name collision can
+ * change the hash of an unchanged template.
+ */
 function isUpdated({ set, hash }: ObservedDaemonSet, { metadata: { labels } }: Pod): boolean {
   const generation = set.metadata.annotations?.[templateGeneration]
   return (

@@ -125,7 +125,8 @@ function recordScale(
 }
 
 /**
- * Creates the new ReplicaSet. The Deployment would have adopted a usable one, so a taken name is a collision.
+ * Creates the new ReplicaSet. If its name is taken, that is a hash collision, because the Deployment would
+ * already have adopted a ReplicaSet that it can use.
  */
 async function createSet(
   context: ReconcileContext,

@@ -131,8 +131,8 @@ export function isSameTemplate(a: PodTemplateSpec | undefined, b: PodTemplateSpe
 }
 
 /**
- * The template as the apiserver would store it today. A Deployment of an earlier release may have another
- * form.
+ * The template as the apiserver would store it today. An earlier release may have stored the same template in
+ * another form.
  */
 function inCurrentForm(template: PodTemplateSpec): unknown {
   return withRoundedAmounts(withReturnedFields(template, 'io.k8s.api.core.v1.PodTemplateSpec'))
@@ -196,7 +196,7 @@ export function replaceSet(draft: RolloutDraft, previous: ReplicaSet, next: Repl
 
 /**
  * Scales a ReplicaSet and updates its annotations. Returns true if the count changes. Repeated calls for one
- * ReplicaSet are merged into one action, in the place of the last.
+ * ReplicaSet are merged into one action, which takes the position of the last call.
  */
 export function scaleReplicaSet(draft: RolloutDraft, set: ReplicaSet, replicas: number): boolean {
   const annotations = replicaAnnotations(draft.deployment)

@@ -78,8 +78,8 @@ function scaleInProportion(draft: RolloutDraft): void {
     const rest = index === 0 && toAdd !== 0 ? toAdd - added : 0
     return { set, size: Math.max((sizes[index] ?? 0) + rest, 0) }
   })
-  // Rounding, or the annotations of an adopted set, can give shares of both signs. Unlike in Kubernetes,
-  // a set grows only after the others have made room, so that no write exceeds maxSurge.
+  // Rounding, or the annotations of an adopted set, can make some sets grow while others shrink. Unlike in
+  // Kubernetes, a set grows only after the others have shrunk, so that no write exceeds maxSurge.
   const growing = steps.filter(({ set, size }) => size > replicaSetSize(set))
   const hasRoom = steps.reduce((total, { size }) => total + size, 0) <= sizeMax
   for (const step of steps) if (!growing.includes(step)) scaleReplicaSet(draft, step.set, step.size)
@@ -98,7 +98,7 @@ function proportion(
   return toAdd > 0 ? Math.min(share, left) : Math.max(share, left)
 }
 
-/** The change that keeps this set's share of the whole. */
+/** The change in this set's size that keeps its proportion of the Deployment's pods. */
 function fraction(set: ReplicaSet, deployment: Deployment): number {
   const replicas = desiredReplicas(deployment)
   if (replicas === 0) return -replicaSetSize(set)

@@ -1,6 +1,6 @@
 /**
  * Manages the life of ResourceClaims around the scheduler's allocation. It makes a pod's claims from their
- * templates, and frees a claim's devices once no pod that could still run has it reserved.
+ * templates, and frees a claim's devices once the claim is not reserved for any pod that could still run.
  * Source: KEP-4381; Kubernetes pkg/controller/resourceclaim.
  */
 import { isPodActive, isPodScheduled, isPodTerminal } from '../../lib/api/core/pod-conditions.ts'
@@ -65,7 +65,8 @@ async function createClaim(context: ReconcileContext, pod: Pod, entry: PodResour
   const template = context
     .read(resourceClaimTemplates, optional)
     .get(namespace, entry.resourceClaimTemplateName ?? '')
-  // A stale cache could lack the template, and the failure is reported as an Event.
+  // Pass the barrier before reporting a missing template. The failure becomes an Event, and a stale cache
+  // could lack a template that exists.
   if (!template)
     return await context.irreversibly(() => {
       throw new Error(`resource claim template "${entry.resourceClaimTemplateName}" not found`)
@@ -95,7 +96,10 @@ async function createClaim(context: ReconcileContext, pod: Pod, entry: PodResour
   )
 }
 
-/** A pod that was created with a node name has bypassed the scheduler, which reserves claims otherwise. */
+/**
+ * Reserves the claim for a pod that was created with a node name. Such a pod bypasses the scheduler, which
+ * normally makes the reservation.
+ */
 async function reserveIfBound(context: ReconcileContext, pod: Pod, claim: ResourceClaim): Promise<void> {
   const { name, uid } = pod.metadata
   const { allocation, reservedFor = [] } = claim.status

@@ -85,7 +85,7 @@ const unmanaged = {
 /** The plan if a scale is unknown. It keeps the last counts and the generation that they belong to. */
 function planUnknown({ budget, pods, scaleOf, nowMs }: ObservedBudget): BudgetPlan {
   const { conditions, observedGeneration } = budget.status
-  // Sort the names, so that the message does not depend on the order of a leader's cache.
+  // Sort the names, so that the message does not depend on the order of the pods in the cache.
   const [name] = pods
     .filter((pod) => controllerOf(pod) && !scaleOf(pod))
     .map(({ metadata }) => metadata.name)

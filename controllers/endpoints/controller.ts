@@ -38,7 +38,7 @@ export const endpointsController: ControllerDefinition = {
   name: 'endpoints-controller',
   start: (setup) => {
     setup.watch(podResource)
-    // Endpoints that a user created get no key of their own, so only their Service's deletion removes them.
+    // Endpoints that a user created are not a source of keys, so they are deleted only when their Service is.
     const sources = [setup.keysOf(services), setup.keysOf(endpoints, { when: isProvisionedHere })]
     setup.reconcileKeys({ name: 'endpoints', sources, reconcile: reconcileEndpoints })
   },
@@ -63,7 +63,10 @@ function backendsOf(context: ReconcileContext, { metadata, spec }: Service): rea
   return context.read(podResource).list(metadata.namespace, isSelected)
 }
 
-/** The only part of a Node that slices depend on. Its status reports must not reconcile all Services. */
+/**
+ * The only part of a Node that slices depend on. The Node's status reports must not cause a reconcile of
+ * every Service.
+ */
 const zoneOf = ({ metadata }: Node): string => metadata.labels?.[zoneLabel] ?? ''
 
 async function reconcileSlices(context: ReconcileContext, service: Service): Promise<void> {

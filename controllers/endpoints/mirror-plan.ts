@@ -64,7 +64,8 @@ export function planMirror({ endpoints, service, slices }: ObservedEndpoints): S
     }),
   )
   return {
-    // A foreground deletion might never end if each deleted slice were replaced.
+    // Create no slices for Endpoints that are being deleted. A foreground deletion might never end if each
+    // deleted slice were replaced.
     create: endpoints.metadata.deletionTimestamp ? [] : plans.flatMap((plan) => plan.create),
     // As in Kubernetes, an updated slice loses its `generateName`.
     update: plans

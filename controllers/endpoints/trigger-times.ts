@@ -1,4 +1,7 @@
-/** Dates the change that caused a write of endpoints, from which proxies measure their latency. */
+/**
+ * Finds the time of the change that caused a write of endpoints. Proxies measure their latency from that
+ * time.
+ */
 import { podCondition } from '../../lib/api/core/pod-conditions.ts'
 import { withValueAt } from '../../lib/api/meta/json.ts'
 import type { Pod, Service } from '../../lib/api/persisted.ts'
@@ -7,10 +10,13 @@ import type { ReconcileContext } from '../framework/controller.ts'
 
 export const triggerTimeAnnotation = 'endpoints.kubernetes.io/last-change-trigger-time'
 
-/** By the pod's name, when its readiness last changed. */
+/** When the readiness of each pod last changed, by the pod's name. */
 const nothingSeen = (): { times?: ReadonlyMap<string, string> } => ({})
 
-/** The earliest change since the last call. Undefined if none has a time, as when a pod was deleted. */
+/**
+ * The time of the earliest change since the last call. Undefined if no change has a known time, as when a pod
+ * was deleted.
+ */
 export function nextTriggerTime(
   context: Pick<ReconcileContext, 'memory'>,
   service: Service,

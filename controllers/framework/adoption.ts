@@ -2,9 +2,10 @@
  * Controller references: an owner adopts orphans that match its selector and releases objects that no longer
  * match.
  *
- * `planAdoption` is pure, and `adoptAndRelease` applies it. Each write names the version that was judged.
- * Unlike Kubernetes (issue 42639), it need not read the owner again: a snapshot cannot show a pod
- * that was orphaned by a deletion without showing that deletion too.
+ * `planAdoption` is pure, and `adoptAndRelease` applies it. Each write is conditional on the version of the
+ * object that was read. Kubernetes reads the owner again before it adopts (issue 42639). That is not needed
+ * here, because a snapshot that shows a pod as orphaned by its owner's deletion also shows that deletion.
+ *
  * Source: Kubernetes pkg/controller/controller_ref_manager.go.
  */
 import type { Resource } from '../../lib/api/kind.ts'
@@ -89,8 +90,8 @@ export interface AdoptionOptions<O extends ApiObject, T extends ApiObject> {
 }
 
 /**
- * Returns the owned objects, sorted by name. Returns undefined if the reconcile must end, because it has
- * changed an owner. Each such change queues the key again.
+ * Returns the owned objects, sorted by name. Returns undefined if an object was adopted or released. The
+ * reconcile must then end, and that write queues its key again.
  * @throws ApiError, NetworkError
  */
 export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(

@@ -2,9 +2,10 @@
  * The barrier for a controller that depends on every kind, as the garbage collector does. In a healthy
  * cluster it costs one request for bookmarks, however many kinds there are.
  *
- * One broken kind must not stop such a controller for good. A cache that fails to catch up therefore begins
- * an *outage*, and one task retries it until it succeeds. A caller waits only until the outage has lasted for
- * as long as that caller is patient. After that, callers are told at once that the kind is missing.
+ * One broken kind must not stop such a controller for good. When a cache fails to catch up, an *outage* of
+ * its kind begins, and one task retries the cache until it succeeds. Each caller says how long it will wait
+ * for a kind (`Patience`), and that time counts from the start of the outage. Once the outage has lasted
+ * longer, the caller is told at once that the kind is missing.
  */
 import type { Resource } from '../../lib/api/kind.ts'
 import { serviceUnavailable } from '../../lib/api/meta/status.ts'
@@ -19,25 +20,29 @@ import { backoffMs, deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
 import type { DiscoveredKinds } from './discovered-kinds.ts'
 
 /**
- * How long Kubernetes' garbage collector waits for a kind. Every caller waits that long for a common kind.
+ * How long Kubernetes' garbage collector waits for a kind. Every caller waits this long for a kind in
+ * `commonKinds`.
  */
 export const kindWaitMs = 30_000
 const retries = { baseMs: 250, maxMs: 10_000 }
 
-/** How long a caller waits for a kind. Calls that pass the same object share their requests. */
+/**
+ * How long a caller waits for a kind. Concurrent calls that pass the same `Patience` object share their
+ * requests.
+ */
 export interface Patience {
   /** Names the caller in `skedia status`, such as `a foreground deletion`. */
   readonly purpose: string
   /** The wait for a discovered kind. */
   readonly waitMs: number
   /**
-   * An extension server can show that its watch is current only by a new list. Without this option its open
-   * watch is trusted, as in Kubernetes.
+   * Whether to list the kinds of aggregated APIs again, which is the only way to prove that their caches are
+   * current. If false, their open watches are trusted, as in Kubernetes.
    */
   readonly listsAggregated: boolean
 }
 
-/** A kind, or an API whose kinds are unknown. */
+/** Something that must catch up: a kind, or an unavailable API whose kinds are unknown. */
 interface Needed {
   /** `resource.group`, or `group/version`. */
   readonly name: string
@@ -46,7 +51,7 @@ interface Needed {
 
 interface Outage {
   sinceMs: number
-  /** Gives the number of the attempt that has succeeded. */
+  /** Resolves with the number of the attempt that ended the outage. */
   readonly ended: Promise<number>
 }
 
@@ -65,8 +70,9 @@ export class AllKinds {
   readonly #waits = new Set<{ readonly text: string; readonly sinceMs: number }>()
 
   /**
-   * Resolves when the handlers have seen every write from before the call, except in the kinds and APIs whose
-   * names it returns. @throws ApiError or NetworkError if the kinds cannot be discovered
+   * Resolves when the handlers have seen every write from before the call. The result names the kinds and
+   * APIs for which that could not be ensured.
+   * @throws ApiError or NetworkError if the kinds cannot be discovered
    */
   readonly catchUp: (patience: Patience) => Promise<readonly string[]> = coalesceReads((patience) =>
     this.#catchUp(patience),
@@ -82,7 +88,8 @@ export class AllKinds {
     this.#clock = clock
     this.#tasks = tasks
     this.#common = [...common].map(([resource, informer]) => awaitedKind(resource, informer))
-    // An outage begins without a caller too, so that the first deletion after a long one does not wait.
+    // Begin outages even while no caller waits, so that the first deletion after a kind has long been broken
+    // is not delayed.
     discovered.onDiscovery(() => {
       for (const api of discovered.unknownApis())
         this.#beginOutage(this.#awaitedApi(api), clock.monotonicMs())
@@ -96,7 +103,7 @@ export class AllKinds {
     return this.#outages.size > 0
   }
 
-  /** Describes the callers that have waited for some seconds. */
+  /** Describes each wait that has lasted for several seconds. */
   waits(): readonly string[] {
     const nowMs = this.#clock.monotonicMs()
     return [...this.#waits]
@@ -112,9 +119,9 @@ export class AllKinds {
       if (!(await this.#wait(awaited, patience))) missing.push(awaited.name)
     }
     await this.discovered.catchUp()
-    // An extension server can add a kind without any change of its APIService.
+    // Discover again, because an aggregated apiserver can add a kind without any change to its APIService.
     if (patience.listsAggregated) await this.discovered.discover()
-    // An API that becomes available during the wait brings further kinds.
+    // Repeat, because an API that becomes available during the wait adds further kinds.
     for (;;) {
       const left = this.#awaited(patience).filter(({ name }) => !done.has(name))
       if (left.length === 0) return missing.toSorted()
@@ -138,7 +145,7 @@ export class AllKinds {
     return { name, current }
   }
 
-  /** Returns false if the caller's patience ends first. */
+  /** Waits until `awaited` has caught up. Returns false if the caller's time limit passes first. */
   async #wait(awaited: Needed, patience: Patience): Promise<boolean> {
     const waitMs = this.#common.includes(awaited) ? kindWaitMs : patience.waitMs
     const { signal } = this.#tasks
@@ -199,7 +206,7 @@ export class AllKinds {
     try {
       await this.discovered.catchUp()
     } catch {
-      // The apiserver itself fails, so the time until now says nothing about this kind.
+      // The apiserver itself is failing, which says nothing about this kind, so restart the outage's clock.
       outage.sinceMs = this.#clock.monotonicMs()
       return false
     }
@@ -215,7 +222,7 @@ export class AllKinds {
 
 function awaitedKind(resource: Resource, informer: SharedInformer<Persisted<ApiObject>>): Needed {
   const current = (signal: AbortSignal): Promise<unknown> => {
-    // A kind is given up only if its list fails too.
+    // If the watch is silent, try a list. A kind counts as missing only if that fails too.
     informer.listIfSilent()
     return informer.current(signal)
   }

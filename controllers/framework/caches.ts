@@ -29,7 +29,8 @@ export interface ControllerCaches {
 }
 
 /**
- * Nothing has waited for an undeclared cache, and an empty one would look as if all its objects were deleted.
+ * Asserts that a controller reads only the caches that it has declared. Nothing has waited for an undeclared
+ * cache to load, and an empty cache would look as if all its objects were deleted.
  */
 export function restrictedTo(declared: ReadonlySet<Syncing>, name: string, cacheOf: CacheOf): CacheOf {
   return (resource, scope) => {

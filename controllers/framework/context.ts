@@ -44,7 +44,10 @@ export interface RunningContext {
    */
   start(): Promise<void>
   hasStarted(): boolean
-  /** By controller, the failure of a cache that it depends on. */
+  /**
+   * For each controller that depends on a failing cache, a description of the failure, by the controller's
+   * name.
+   */
   stalls(degree?: StallDegree): ReadonlyMap<string, string>
   /** Each `ReconcileResult.wait` that has lasted for some seconds. */
   waits(): readonly string[]
@@ -54,9 +57,9 @@ export interface RunningContext {
 interface Registration extends Omit<ControllerDefinition, 'start'> {
   /** Every cache that the controller may read. */
   readonly declared: Set<Syncing>
-  /** The caches that it waits for. */
+  /** The caches that must have synced before the controller starts. */
   readonly required: Set<Syncing>
-  /** The caches that it waits for unless they fail. */
+  /** The caches that the controller waits for before it starts, unless they fail. */
   readonly wanted: Set<Syncing>
   allKinds?: AllKinds
   readonly starters: (() => void)[]
@@ -65,7 +68,10 @@ interface Registration extends Omit<ControllerDefinition, 'start'> {
   isRunning: boolean
 }
 
-/** The controllers' caches fill while the replica stands by, and their keys wait for the term. */
+/**
+ * Creates the context of one term. While the replica is a standby, the controllers' caches fill and their
+ * queues collect keys. Reconciles start when the term begins.
+ */
 export function createContext(
   platform: ControllerPlatform,
   { client: managerClient, clientOf, ...config }: ControllerManagerConfig,
@@ -132,7 +138,10 @@ export function createContext(
   }
 }
 
-/** One recorder for each component. It uses the client of the first controller that asks for it. */
+/**
+ * Keeps one event recorder for each component. A recorder uses the client of the first controller that asks
+ * for it.
+ */
 function sharedRecorders(
   platform: ControllerPlatform,
   term: NextTerm,

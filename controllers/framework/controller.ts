@@ -5,8 +5,9 @@
  *   reconcile(context)  reads caches, plans, and writes
  *
  * The framework records what each reconcile reads. It queues the key again when any of that changes, and
- * brings those caches up to date before it lets the reconcile do anything irreversible. For that it may
- * interrupt a reconcile and run it again, so state that outlives a run belongs in `context.memory`.
+ * brings those caches up to date before it lets the reconcile do anything irreversible. To do so, it may
+ * interrupt a reconcile and run it again. State that must outlive a run therefore belongs in
+ * `context.memory`.
  */
 import type { Features } from '../../lib/api/features.ts'
 import type { FeatureGate } from '../../lib/api/gates.ts'
@@ -32,15 +33,19 @@ import type { Writes } from './writes.ts'
 
 /** An entry in `catalog.ts`. */
 export interface ControllerDefinition {
-  /** The name in `--controllers`: upstream's, if it has this controller. */
+  /** The name in `--controllers`. It is upstream's name, if Kubernetes has this controller. */
   readonly name: string
   /** The controller runs only if this feature gate is on. */
   readonly gate?: FeatureGate
-  /** Set if it calls storage drivers or a cloud. It then starts at `LeaderTerm.exclusiveFromMs`. */
+  /**
+   * Set if the controller calls storage drivers or a cloud. Such calls cannot be fenced, so the controller
+   * starts only at `LeaderTerm.exclusiveFromMs`.
+   */
   readonly callsOutside?: boolean
   /**
-   * This also runs in a standby, so it must send no request. Reconciles begin once the replica leads and the
-   * controller's caches have synced, and they stop when leadership is lost.
+   * Declares the controller's caches and reconcilers. It is also called in a standby, so it must send no
+   * request. Reconciles begin once the replica leads and the controller's caches have synced, and they stop
+   * when leadership is lost.
    */
   readonly start: (setup: ControllerSetup) => void
 }
@@ -52,7 +57,10 @@ export interface ControllerEnvironment {
   readonly features: Features
   /** Aborts when leadership ends. Every request of `client` carries it. */
   readonly signal: AbortSignal
-  /** Reads from the apiserver with this controller's permissions. Such a read wakes nothing. */
+  /**
+   * Reads from the apiserver with this controller's permissions. Such a read is not recorded, so a later
+   * change does not queue the key.
+   */
   readonly client: ReadClient
   recorder(component: string): ControllerRecorder
   nowMs(): number
@@ -80,11 +88,14 @@ export interface ControllerSetup extends ControllerEnvironment {
   ): WorkQueue
   /** For work that is not about one existing object, as when it follows a deletion. */
   reconcileKeys(reconciler: KeyReconciler): WorkQueue
-  /** The keys that the objects of a kind stand for. They are queued when such an object changes or goes. */
+  /**
+   * A source of keys that are derived from the objects of a kind. An object's keys are queued when it is
+   * created, changed or deleted.
+   */
   keysOf<T extends ApiObject>(resource: Resource<T>, options?: KeyOptions<Persisted<T>>): ReconcileKeySource
   /**
-   * Runs `task` at the start and then every `periodMs`. Changes do not wake it. A period below a minute is
-   * for polling; see `pollingClock`.
+   * Runs `task` at the start and then every `periodMs`, and not in response to changes. A period below a
+   * minute counts as polling; see `pollingClock`.
    */
   every(name: string, periodMs: number, task: (context: ReconcileContext) => Promise<void>): void
 }
@@ -94,9 +105,9 @@ export type WatchedCache<T> = Pick<Informer<T>, 'addIndex' | 'onChange'>
 /** What one reconcile works with. */
 export interface ReconcileContext extends ControllerEnvironment, Writes {
   /**
-   * A cache that the setup has declared. It may be stale, but not in a run whose irreversible writes are
-   * sent. A change to what the reconcile reads from it queues the key again, also if that was the absence of
-   * an object.
+   * Returns a cache that the setup has declared. The cache may be stale, but the barrier brings it up to date
+   * before any irreversible write is sent. The key is queued again when anything that the reconcile has read
+   * from the cache changes, including when an object that it did not find is created.
    */
   read<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): CacheView<Persisted<T>>
   /** Like `read`, for a reconcile that can do without this kind. */
@@ -104,21 +115,22 @@ export interface ReconcileContext extends ControllerEnvironment, Writes {
   /** `readIfLoaded` for a kind of `watchDiscovered`, in whichever version is served. */
   readDiscovered(name: KindName): LoadedView<Persisted<ApiObject>> | 'not served'
   /**
-   * State that is kept between the reconciles of this object or key. The function `create` is also the
-   * state's key, so pass the same function each time. It returns a Map or a plain object, of which each
-   * run gets a shallow copy.
+   * State that is kept between the reconciles of this object or key. The function `create` also identifies
+   * the state, so pass the same function each time. `create` must return a Map or a plain object, and each
+   * run gets a shallow copy of it.
    */
   memory<M extends object>(create: () => M): M
 }
 
 /**
- * The outcome of a reconcile, which may request a delayed requeue. One that throws is retried with backoff.
+ * The outcome of a reconcile, which may request a delayed requeue. A reconcile that throws is retried with
+ * backoff.
  */
 export interface ReconcileResult {
   readonly requeueAfterMs?: number | undefined
   /**
-   * Says what cannot go on until a kind can be read. `skedia status` shows it. Without `requeueAfterMs`, the
-   * key is retried with backoff.
+   * Describes work that is blocked until a kind can be read, for `skedia status`. Without `requeueAfterMs`,
+   * the key is retried with backoff.
    */
   readonly wait?: string | undefined
 }
@@ -126,7 +138,10 @@ export interface ReconcileResult {
 interface Reconciler<Subject> {
   /** The label of its queue's metrics. */
   readonly name: string
-  /** The number of concurrent reconciles. Defaults to 5. Unless it is 1, it grows while all of them hang. */
+  /**
+   * The number of concurrent reconciles. Defaults to 5. Unless it is 1, more workers are added while all of
+   * them hang.
+   */
   readonly workers?: number | undefined
   /** Never runs concurrently for one key. */
   readonly reconcile: (context: ReconcileContext, subject: Subject) => Promise<ReconcileResult | void>
@@ -135,23 +150,26 @@ interface Reconciler<Subject> {
 export interface ObjectReconciler<T> extends Reconciler<T>, Omit<KeyOptions<T>, 'keys'> {}
 
 export interface KeyReconciler extends Reconciler<string> {
-  /** The reads and the memory of a key are kept while one of these sources has the key. */
+  /** The recorded reads and the memory of a key are kept for as long as one of these sources has the key. */
   readonly sources: readonly ReconcileKeySource[]
 }
 
 export interface KeyOptions<T> {
   readonly scope?: InformerScope | undefined
-  /** The keys that an object stands for. Default: `namespace/name`. */
+  /** The keys to queue for an object. Default: `namespace/name`. */
   readonly keys?: ((object: T) => readonly string[]) | undefined
   /** Objects that fail this test are ignored, and cost no memory. */
   readonly when?: ((object: T) => boolean) | undefined
-  /** An update counts only if this part of the object differs. */
+  /** An update queues the object's keys only if it changes this part of the object. */
   readonly only?: ((object: T) => unknown) | undefined
 }
 
 export interface ReconcileKeySource {
   onChange(enqueue: (key: string) => void): void
-  /** Undefined if no object stands for the key. The value changes when the key's own object is replaced. */
+  /**
+   * Returns a value that identifies what the key refers to, or undefined if no object has the key. The value
+   * changes when the key's own object is replaced by another of the same name.
+   */
   find(key: string): string | undefined
 }
 

@@ -1,11 +1,12 @@
 /**
- * Runs reconciles, one at a time, and guarantees that an irreversible action rests on a state that is no
- * older than the reconcile that decided it (docs/decisions/caches.md, harness/spec/tla/Barrier.tla).
+ * Runs reconciles, one at a time, and guarantees that an irreversible action is based on caches that
+ * include every write from before the reconcile began.
+ * See docs/decisions/caches.md and harness/spec/tla/Barrier.tla.
  *
  *   run ── its first irreversible write interrupts it ──► the caches that it read catch up ──► run again
  *
  * The second run reads a snapshot of those caches, and its writes are sent. `run.ts` says what else starts
- * another run. A reconcile that has nothing irreversible to do runs once, and sends no request for this.
+ * another run. A reconcile that has nothing irreversible to do runs once, and skips the catching up.
  */
 import { resourceQuotas } from '../../lib/api/core/resource-quota.ts'
 import type { ComponentClient, ApiObject } from '../../lib/client/index.ts'
@@ -24,13 +25,14 @@ export interface DeciderOptions {
   readonly environment: ControllerEnvironment
   readonly api: ComponentClient
   readonly caches: ControllerCaches
-  /** Called whenever a reconcile has changed something, which shows that it does not hang. */
+  /** Called whenever a reconcile has changed something, which shows that the reconcile is not hanging. */
   readonly onChange?: () => void
 }
 
 /**
- * A reconcile that has created an object runs again after this long. If the object is deleted while the watch
- * is broken, the informer's new list shows neither change, so nothing else would wake its creator.
+ * A reconcile that has created an object runs again after this long. If the object is created and deleted
+ * while the watch is broken, the informer's next list shows neither change, and nothing else would queue the
+ * creator's key.
  */
 const afterCreateMs = 30_000
 
@@ -39,7 +41,7 @@ export class Decider {
   readonly #environment: ControllerEnvironment
   readonly #snapshot = new CacheSnapshot()
 
-  /** The simulation tells decisions apart by `signal`, so no other decider may have the same one. */
+  /** The simulation tells decisions apart by `signal`, so each decider must have its own. */
   constructor(options: DeciderOptions, signal: AbortSignal) {
     this.#options = options
     this.#environment = { ...options.environment, signal, client: readClient(options.api, signal) }
@@ -80,7 +82,8 @@ export class Decider {
           count > 1 && run.unconfirmed.size > 0,
         )
         beginDecision(signal)
-        // A change during the barrier need not queue the key: the next run sees it, or `release` reports it.
+        // Forget the interrupted run's reads. A change during the barrier need not queue the key, because the
+        // next run sees it, or `release` reports it.
         state.reader?.clear()
         await this.#snapshot.take(run.unconfirmed, signal)
       }
@@ -106,7 +109,10 @@ export class Decider {
     }
   }
 
-  /** A quota may have refused the object. Its next refund should not have to wait for the key's backoff. */
+  /**
+   * Queues the key when a quota in the object's namespace changes. A quota may have refused the object, and
+   * the retry should not have to wait for the key's backoff once the quota has room.
+   */
   #wakeOnQuotaChange({ reader }: KeyState, { metadata: { namespace } }: ApiObject): void {
     if (reader && namespace)
       this.#options.caches.shared(resourceQuotas).readers.wakeOnChangeIn(namespace, reader)

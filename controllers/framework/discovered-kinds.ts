@@ -62,7 +62,10 @@ export class DiscoveredKinds {
   readonly #listeners: (() => void)[] = []
   readonly #readers = new ReaderSet()
   #latest: Discovered | 'loading' | 'unavailable' = 'loading'
-  /** The changes of CRDs and APIServices so far, and those that the latest discovery has seen. */
+  /**
+   * The number of changes to CRDs and APIServices so far, and below, that number at the start of the latest
+   * successful discovery.
+   */
   #changeCount = 0
   #discoveredCount = -1
 
@@ -138,7 +141,10 @@ export class DiscoveredKinds {
     return typeof this.#latest === 'string' ? [] : this.#latest.unknown
   }
 
-  /** The present version of a kind that is or was served, in any version. */
+  /**
+   * Finds a kind that is or was served, and returns its present version. Only the group of `apiVersion` must
+   * match.
+   */
   find(apiVersion: string, kind: string): Resource | undefined {
     const { group } = parseApiVersion(apiVersion)
     const all = [...this.#kinds.values()].filter(

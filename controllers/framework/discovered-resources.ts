@@ -35,8 +35,8 @@ async function discoverResources(client: ReadClient): Promise<Discovered> {
 export type Registrations = readonly [readonly ApiObject[], readonly APIService[]]
 
 /**
- * For a caller that must overlook no object. Discovery alone does not suffice: it omits a CRD that serves no
- * version, and any API that this apiserver has not seen yet.
+ * Discovers the resources for a caller that must not overlook any object. Discovery alone is not enough: it
+ * omits a CRD that serves no version, and any API that this apiserver has not seen yet.
  * @param cached replaces the live lists of CRDs and APIServices
  * @throws ApiError, NetworkError
  */
@@ -53,7 +53,7 @@ export async function discoverStoredResources(
   const apis = new Set(discovered.versions)
   const listed = new Set([...builtIn, ...resources.map(({ group, resource }) => `${resource}.${group}`)])
   for (const name of definitions.map(keyOf).filter((each) => !listed.has(each))) {
-    // The manager's own role may list every kind, but not get it.
+    // Use a list, because the manager's own role may list every kind, but may not get single objects.
     const { items } = await client
       .resource(customResourceDefinitions)
       .list({ fieldSelector: `metadata.name=${name}` })

@@ -14,7 +14,10 @@ export function throwIfFailed(error: unknown): void {
   if (error !== undefined) throw error
 }
 
-/** A 404 that names no object says only that the path is not served, as after a CRD has dropped a version. */
+/**
+ * Whether a 404 says that an object does not exist. A 404 that names no object means only that the path is
+ * not served, as after a CRD has dropped a version.
+ */
 export function isObjectNotFound(error: unknown): boolean {
   return error instanceof ApiError && isNotFound(error) && Boolean(error.status.details?.name)
 }
@@ -30,8 +33,9 @@ export async function ignoreNotFound<T>(work: Promise<T>): Promise<T | undefined
 }
 
 /**
- * Returns false if the object has changed or gone since it was read. It lets a reconcile go on with other
- * objects. A reconcile that writes only one needs no such wrapper, because a conflict queues its key again.
+ * Returns false if the write failed because the object has changed or been deleted since it was read, so that
+ * the reconcile can go on with other objects. A reconcile that writes only one object needs no such wrapper,
+ * because a conflict queues its key again.
  */
 export async function unlessChanged(write: Promise<unknown>): Promise<boolean> {
   try {
@@ -57,7 +61,10 @@ export function isRejectedWrite(error: unknown): boolean {
   return error instanceof ApiError && [400, 403, 422].includes(error.code)
 }
 
-/** Returns a refusal, so that it does not hold up the writes that are independent of this one. */
+/**
+ * Returns the error of a rejected write instead of throwing it, so that the caller can go on with independent
+ * writes. Other errors are thrown.
+ */
 export async function catchRejection(write: Promise<unknown>): Promise<unknown> {
   try {
     await write

@@ -7,7 +7,7 @@ import { TokenBucket } from '../../lib/client/index.ts'
 import type { Clock } from '../../lib/platform/clock.ts'
 
 const limit = { perSecond: 20, burst: 30 }
-/** All buckets are dropped this often, so that none is kept for a key that has gone. */
+/** All buckets are dropped this often, so that the buckets of deleted keys do not pile up. */
 const windowMs = 1000
 
 export class KeyRateLimiter {

@@ -37,7 +37,10 @@ export function keySource<T extends ApiObject>(
   }
 }
 
-/** Looks up each key's object. The read wakes nothing, because `source` already queues its changes. */
+/**
+ * Turns a reconciler of objects into one of keys, by looking up each key's object. That read is not recorded,
+ * because `source` already queues the key when the object changes.
+ */
 export function byObjectKey<T extends ApiObject>(
   resource: Resource<T>,
   { reconcile, scope, when, ...reconciler }: ObjectReconciler<Persisted<T>>,

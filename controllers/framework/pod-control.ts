@@ -1,9 +1,9 @@
 /**
  * Creates and deletes the pods of ReplicaSets, Jobs and DaemonSets.
  *
- * Kubernetes counts the writes that it expects to see in its cache. Here the barrier shows all writes
- * that were acknowledged, so only a creation whose response was lost must be remembered.
- * Source: Kubernetes pkg/controller/controller_utils.go (RealPodControl).
+ * Kubernetes keeps *expectations*: counts of the writes that its cache does not show yet. Here the barrier
+ * makes the cache show every acknowledged write, so only a creation whose response was lost must be
+ * remembered. Source: Kubernetes pkg/controller/controller_utils.go (RealPodControl).
  */
 import type { Resource } from '../../lib/api/kind.ts'
 import { pods as podResource } from '../../lib/api/core/pod.ts'
@@ -61,7 +61,9 @@ export function untilAvailableMs(
   return waitMs > 0 && status.ready !== status.available ? waitMs : undefined
 }
 
-/** By name, the monotonic time until which a pod with a lost response may still appear. */
+/**
+ * For each pod whose creation got no response, by name: the monotonic time until which it may still appear.
+ */
 const uncertainPods = (): Map<string, number> => new Map()
 
 /** How long the owner must still wait for a pod that it may have created. Undefined if it may act. */
@@ -109,8 +111,9 @@ export async function createPods(
 }
 
 /**
- * The controller draws the name, so that a create whose response was lost can be repeated without a
- * duplicate. If the repetition fails too, the outcome stays uncertain, and the informer settles it.
+ * The controller generates the pod's name itself, so that a create whose response was lost can be repeated
+ * without making a duplicate. If the second attempt fails too, the outcome stays uncertain, and the owner
+ * waits for the informer to show it.
  */
 async function createNamed(create: () => Promise<unknown>): Promise<void> {
   try {

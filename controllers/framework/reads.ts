@@ -1,8 +1,10 @@
 /**
- * Records what a reconcile reads from a cache, and wakes its key when that changes.
+ * Records what a reconcile reads from a cache, and *wakes* its key (queues it again) when that changes.
  *
- * A read names a set of objects: those with one key, in one namespace, with one value in an index, or all.
- * A change concerns the read if the object is in that set before or after it, so absences count too.
+ * Each read refers to a set of objects: the object with one key, those in one namespace, those with one value
+ * in an index, or all. A change affects the read if the object is in that set before or after the change, so
+ * the creation of an object that a read did not find counts too.
+ *
  * Source: Istio's krt.
  */
 import { deepEqual } from '../../lib/api/meta/json.ts'
@@ -21,13 +23,16 @@ export interface CacheView<T> {
   list(namespace?: string, where?: (object: T) => boolean): readonly T[]
   byIndex(index: string, value: string, where?: (object: T) => boolean): readonly T[]
   /**
-   * The same cache, for a reader that depends only on this part of each object. An absent object has the part
-   * undefined. Use it where the other changes would cause too many reconciles.
+   * The same cache, for a reader that depends only on this part of each object. The part of an absent object
+   * counts as undefined. Use it where changes to other parts would cause too many reconciles.
    */
   only(part: (object: T) => unknown): CacheView<T>
 }
 
-/** A cache, or why it proves nothing. The key is woken when that changes. */
+/**
+ * A view of a loaded cache, or else the reason why the cache cannot be read. The key is woken when the
+ * cache's state changes.
+ */
 export type LoadedView<T> = CacheView<T> | 'loading' | 'unavailable'
 
 /** For `only`: creations and deletions wake the key, and updates do not. */
@@ -80,7 +85,10 @@ interface Read<T> {
   readonly part: ((object: T) => unknown) | undefined
 }
 
-/** One way to name sets of objects, and the reads of each set. */
+/**
+ * One way to divide a cache into named sets of objects, such as by namespace, and the recorded reads of each
+ * set.
+ */
 interface Grouping<T> {
   readonly namesOf: IndexFunction<T>
   readonly reads: Map<string, Read<T>[]>
@@ -110,7 +118,10 @@ export class CacheReaders<T extends ApiObject> {
     if (!this.#byIndex.has(name)) this.#byIndex.set(name, groupingBy(valuesOf))
   }
 
-  /** Without a reader, nothing is recorded. The view hides the `undone` changes. */
+  /**
+   * Returns a view that records its reads for `reader`, if there is one. The view shows each object in
+   * `undone` as it was before those changes.
+   */
   viewFor(reader: ReadSet | undefined, undone?: Undone<T>, part?: (object: T) => unknown): CacheView<T> {
     const isRecorded = reader !== undefined && part !== ignoreChanges
     const select = (
@@ -137,12 +148,12 @@ export class CacheReaders<T extends ApiObject> {
     }
   }
 
-  /** Records a read of the namespace, also if the cache is not loaded yet. */
+  /** Records a read of the whole namespace. This works even if the cache is not loaded yet. */
   wakeOnChangeIn(namespace: string, reader: ReadSet): void {
     record(this.#byNamespace, namespace, { reader, where: undefined, part: undefined })
   }
 
-  /** Wakes `reader` if its view has hidden a change that concerns it. */
+  /** Wakes `reader` if one of the changes that its view has hidden affects what it has read. */
   wakeForUndone(reader: ReadSet, undone: Undone<T>): void {
     for (const { before, after } of undone.values()) this.#wake(before, after, reader)
   }

@@ -1,6 +1,7 @@
 /**
- * Says which writes may rest on stale caches, because the next reconcile would correct them. Every other
- * write is irreversible and waits for the barrier, so a kind that is missing here is merely slower. Pure.
+ * Says which writes may be based on stale caches, because the next reconcile would correct them. Every other
+ * write is irreversible and waits for the barrier, so leaving a kind out of these lists only makes its writes
+ * slower. Pure.
  */
 import { deepEqual, valueAt } from '../../lib/api/meta/json.ts'
 import type { ApiObject } from '../../lib/client/index.ts'
@@ -29,7 +30,10 @@ export function isReversibleUpdate(kind: string, before: ApiObject | undefined, 
   )
 }
 
-/** A count of name collisions is never lowered again, and changes the names of later revisions. */
+/**
+ * A change of `collisionCount` is irreversible, because the count is never lowered again, and it changes the
+ * names of later revisions.
+ */
 export function isReversibleStatus(kind: string, before: ApiObject | undefined, after: ApiObject): boolean {
   const path = ['status', 'collisionCount']
   return before !== undefined && reportedKinds.has(kind) && valueAt(before, path) === valueAt(after, path)

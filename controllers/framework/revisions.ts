@@ -56,8 +56,9 @@ export interface RevisionHistory {
 }
 
 /**
- * Adopts the owner's revisions, and makes sure that the newest has its template. Returns undefined if the
- * reconcile must end: it has changed an owner, or has counted a collision of names in the owner's status.
+ * Adopts the owner's revisions, and makes sure that the newest one has the owner's template. Returns
+ * undefined if the reconcile must end, because a revision was adopted or released, or a name collision was
+ * counted in the owner's status.
  * @throws ApiError, NetworkError
  */
 export async function syncHistory<O extends Unsaved<DaemonSet | StatefulSet>>(
@@ -76,7 +77,8 @@ export async function syncHistory<O extends Unsaved<DaemonSet | StatefulSet>>(
   const template = owner.spec?.template
   const plan = planHistory({ owner, resource, template, collisionCount, revisions: known, features })
   if (plan.type === 'keep' || plan.type === 'skip') return { known, latest: plan.revision }
-  // The name may be taken: an earlier owner of this name leaves its revision until it is collected.
+  // The name may be taken, because the revision of an earlier owner with the same name stays until it is
+  // garbage collected.
   const holder =
     plan.type === 'create'
       ? context.read(controllerRevisions).get(namespace, plan.revision.metadata.name)
@@ -158,8 +160,9 @@ function newRevision<O extends ApiObject>(
 }
 
 /**
- * The oldest revisions that are not live, as far as there are more than the owner's limit. A negative limit
- * keeps all. So does a terminating owner, whose revisions only seem idle once its pods are orphaned. Pure.
+ * The oldest revisions that are not live, as many as the owner has beyond its history limit. A negative limit
+ * keeps all revisions. A terminating owner keeps all too, because once its pods are orphaned, revisions that
+ * are in use would seem unused. Pure.
  */
 export function surplusRevisions(
   owner: ApiObject & { readonly spec?: { readonly revisionHistoryLimit?: number | undefined } | undefined },

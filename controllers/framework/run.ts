@@ -1,12 +1,16 @@
 /**
  * One run of a reconcile, which the barrier can interrupt (`decider.ts`).
  *
- * A run is interrupted when it tries something irreversible while a cache that it has read is not in the
- * snapshot, or when the snapshot has become too old, or when its write loses a race for an object. That write
- * and all later ones then throw, and the decider starts a new run.
+ * A run is interrupted in three cases:
  *
- * A run that is interrupted before its first irreversible action leaves no trace: until then its Events are
- * held back, and it changes a copy of its memory.
+ * - It tries an irreversible action after reading a cache that is not in the snapshot.
+ * - It tries an irreversible action when the snapshot has become too old.
+ * - Its deletion or `setFields` finds that the object has changed since it was read.
+ *
+ * That write and all later ones then throw, and the decider starts a new run.
+ *
+ * A run that is interrupted before its first irreversible action leaves no trace, because until then its
+ * Events are held back, and it works on a copy of its memory.
  */
 import type { Resource } from '../../lib/api/kind.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
@@ -20,13 +24,14 @@ import type { CacheView, LoadedView, ReadSet } from './reads.ts'
 import type { CacheSnapshot, TrackedCache } from './snapshot.ts'
 
 /**
- * A run may go on writing for this long after its first change. The time does not count from the barrier, so
- * that every run gets something done, however slow the apiserver is.
+ * A run may go on writing for this long after its first change, and must then pass the barrier again. The
+ * time counts from that change and not from the barrier, so that every run gets something done, however slow
+ * the apiserver is.
  */
 export const confirmationMs = 2000
 /**
- * If this many runs in a row decide the same about different versions of an object, its version is
- * irrelevant.
+ * After this many runs have tried to write an object and found that it had changed, the next write is no
+ * longer conditional on its resourceVersion. The changes evidently do not affect the decision.
  */
 const lostRacesMax = 3
 
@@ -46,11 +51,14 @@ export interface RunSeries {
   readonly clock: Clock
   readonly state: KeyState
   readonly snapshot: CacheSnapshot
-  /** By uid, how often a write has found another version of the object. */
+  /** How often a write has found that its object had changed, by the object's uid. */
   readonly lostRaces: Map<string, number>
   /** Called after each irreversible write that has changed something. */
   readonly onChange: () => void
-  /** Receives each object whose creation is attempted, and then the error if the apiserver forbids it. */
+  /**
+   * Called with each object before its creation is attempted, and again with the error if the apiserver
+   * forbids the creation.
+   */
   readonly onCreate: (object: ApiObject, refusal?: ApiError) => void
 }
 
@@ -61,7 +69,9 @@ export class ReconcileRun {
   readonly #series: RunSeries
   readonly #kindsRead = new Map<TrackedCache<ApiObject>, Resource<unknown>>()
   readonly #memory = new Map<() => unknown, object>()
-  /** Undefined once the run has done something irreversible, or has finished. */
+  /**
+   * The Events that are held back. Undefined once the run has done something irreversible, or has finished.
+   */
   #heldEvents: (() => void)[] | undefined = []
   #phase: 'running' | 'interrupted' | 'finished' = 'running'
   #expiresMs = Infinity
@@ -71,7 +81,7 @@ export class ReconcileRun {
     this.#series = series
   }
 
-  /** Ends the run. Returns false if it was interrupted, so that its outcome means nothing. */
+  /** Ends the run. Returns false if the run was interrupted, and its result must be ignored. */
   finish(): boolean {
     if (this.#phase === 'interrupted') return false
     this.#commit()
@@ -120,14 +130,17 @@ export class ReconcileRun {
       event: (object, type, reason, message) => {
         const record = (): void => recorder.event(object, type, reason, message)
         if (this.#heldEvents) this.#heldEvents.push(record)
-        // A warning would describe the interruption. If it describes a real failure, the next run meets that
-        // too.
+        // Drop the warnings of an interrupted run, which would report the interruption as a failure. If the
+        // failure is real, the next run reports it.
         else if (this.#phase !== 'interrupted' || type === 'Normal') record()
       },
     }
   }
 
-  /** The barrier. Returns if the run may send this write now. @throws ApiError 409 if it must plan again */
+  /**
+   * The barrier. Returns if the run may send this write now.
+   * @throws ApiError 409 if the run is interrupted
+   */
   pass(isReversible: boolean): void {
     if (this.#phase === 'finished') throw new Error('a write uses the context of a reconcile that has ended')
     if (!isReversible) {
@@ -169,7 +182,8 @@ export class ReconcileRun {
   }
 
   /**
-   * Runs an action whose effect is unknown here. However long it takes, the run may then store its result.
+   * Runs an irreversible action whose effect the framework cannot see. The run's time limit is reset, so that
+   * the run can store the action's result however long the action takes.
    */
   async act<R>(action: () => R | Promise<R>): Promise<R> {
     this.pass(false)
@@ -186,7 +200,7 @@ export class ReconcileRun {
     return (this.#series.lostRaces.get(uid) ?? 0) >= lostRacesMax
   }
 
-  /** Interrupts the run, because the object has changed since it was judged. Returns the error to throw. */
+  /** Interrupts the run, because the object has changed since the run read it. Returns the error to throw. */
   lostRace(uid: string): ApiError {
     const { lostRaces } = this.#series
     lostRaces.set(uid, (lostRaces.get(uid) ?? 0) + 1)

@@ -15,7 +15,10 @@ export interface TrackedCache<T extends ApiObject> {
   readonly informer: SharedInformer<T>
   readonly readers: CacheReaders<T>
   readonly stateReaders: ReaderSet
-  /** An extension server has the objects, so their versions are not revisions of the store. */
+  /**
+   * The objects are served by an aggregated apiserver, so their resourceVersions are not revisions of the
+   * store.
+   */
   isAggregated: boolean
 }
 
@@ -26,22 +29,26 @@ export function trackedCache<T extends ApiObject>(informer: SharedInformer<T>): 
 }
 
 /**
- * A list cannot be undone in part, so the caches catch up again after one. An apiserver that can only list
- * could make that go on for long, so the reconcile then fails, and is retried after its backoff.
+ * The number of attempts to take a snapshot. The changes of a list cannot be partly undone, so if a cache has
+ * listed, all caches catch up again. With an apiserver that supports only lists, that could go on for long.
+ * The reconcile then fails, and is retried after its backoff.
  */
 const attemptsMax = 3
 
 export class CacheSnapshot {
   readonly #recordings = new Map<TrackedCache<ApiObject>, Recording>()
 
-  /** Undefined if the cache is not part of the snapshot. */
+  /**
+   * The changes that the snapshot hides in this cache. Undefined if the cache is not part of the snapshot.
+   */
   undoneIn<T extends ApiObject>(cache: TrackedCache<T>): Undone<T> | undefined {
     return trusted(this.#recordings.get(trusted(cache))?.undone)
   }
 
   /**
    * Adds `further` caches, and moves the snapshot to a current revision.
-   * @throws ApiError if a cache cannot catch up, or only by lists that skip the revision; the signal's reason
+   * @throws ApiError if a cache cannot catch up, or if lists keep the caches from having a common revision;
+   * the signal's reason
    */
   async take(further: Iterable<TrackedCache<ApiObject>>, signal: AbortSignal): Promise<void> {
     const caches = [...this.#recordings.keys(), ...further]
@@ -59,7 +66,7 @@ export class CacheSnapshot {
     throw serviceUnavailable(`the caches have no common revision after ${attemptsMax} lists`)
   }
 
-  /** Empties the snapshot, and wakes `reader` if it has missed a change. */
+  /** Empties the snapshot, and wakes `reader` if the snapshot has hidden a change from it. */
   release(reader: ReadSet | undefined): void {
     for (const [{ readers }, { stop, undone }] of this.#recordings) {
       stop()

@@ -22,7 +22,8 @@ import type { KeyState } from './run.ts'
 
 const workersDefault = 5
 /**
- * If every worker is busy and none makes progress for this long, their number doubles, up to `workersMax`.
+ * If every worker is busy and none makes progress for this long, the number of workers doubles, up to
+ * `workersMax`.
  */
 const hungMs = 1000
 const workersMax = 100
@@ -31,14 +32,17 @@ const pollPeriodMsMax = 60_000
 
 export interface LoopOptions extends DeciderOptions {
   readonly tasks: TaskGroup
-  /** Runs each reconcile. For a controller that calls outside, this is `LeaderTerm.exclusively`. */
+  /** Runs each reconcile. For a controller with `callsOutside`, this is `LeaderTerm.exclusively`. */
   readonly run: LeaderTerm['exclusively']
   /** Receives each `ReconcileResult.wait`, by queue and key. */
   readonly waits: Map<string, StallRecord>
 }
 
 interface QueuedKey extends KeyState {
-  /** The `KeySource.find` value that `memory` belongs to. A new object of the same name starts afresh. */
+  /**
+   * The value of `ReconcileKeySource.find` to which `memory` belongs. A new object of the same name starts
+   * with an empty memory.
+   */
   subject: string | undefined
 }
 
@@ -79,7 +83,7 @@ export class QueueWorkers {
     }
   }
 
-  /** Takes keys until more workers are idle than the queue usually has. */
+  /** The loop of one worker. The worker exits when more workers are idle than the queue normally has. */
   async #loop(decider: Decider, signal: AbortSignal): Promise<void> {
     do {
       const key = await this.#queue.next()
@@ -97,7 +101,8 @@ export class QueueWorkers {
   }
 
   /**
-   * Keeps the keys whose requests hang, as in one namespace with a broken webhook, from delaying all others.
+   * Adds workers while all of them hang. Otherwise keys whose requests hang, as in one namespace with a
+   * broken webhook, would delay all other keys.
    */
   #watchForHang(): void {
     if (this.#isWatchingForHang || this.#busyCount < this.#workerCount || this.#usualCount === 1) return
@@ -122,7 +127,8 @@ export class QueueWorkers {
     let isFirstRun = true
     const reconcileKey = async (context: ReconcileContext) => {
       const subject = sources[0]?.find(key)
-      // The snapshot of a later run may still show the former subject. The source has queued the key again.
+      // The key's object was replaced between two runs, and this run's snapshot may still show the old one.
+      // Stop here, because the source has already queued the key again.
       if (subject !== state.subject && !isFirstRun) return
       if (subject !== state.subject) state.memory.clear()
       state.subject = subject

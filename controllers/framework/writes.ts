@@ -1,9 +1,10 @@
 /**
- * The writes of a reconcile. Each is classified here, and an irreversible one passes the barrier first.
+ * The writes of a reconcile. This file decides whether each write is reversible, and makes an irreversible
+ * write pass the barrier first.
  *
- * Every method throws ApiError or NetworkError. It also throws a 409 if the framework interrupts the run in
- * order to plan again (`run.ts`). A controller need not recognise that error, and cannot defeat it by
- * catching it.
+ * Every method can throw ApiError or NetworkError. A method also throws a 409 if the framework interrupts the
+ * run in order to start another (`run.ts`). A controller need not recognise that error. Catching it does not
+ * bypass the barrier, because every later write of the run throws too.
  */
 import type { Resource } from '../../lib/api/kind.ts'
 import { fieldOf, isArray } from '../../lib/api/meta/json.ts'
@@ -37,8 +38,9 @@ export interface Writes {
    */
   publish<T extends ApiObject>(resource: Resource<T>, object: NoInfer<T>): Promise<void>
   /**
-   * Deletes the version that was judged. If the object has changed, the reconcile plans again, and an object
-   * that keeps changing is deleted all the same. Returns false if the object was already gone.
+   * Deletes the version of the object that was read. If the object has changed, the reconcile runs again.
+   * After several such conflicts, the object is deleted whatever its version. Returns false if the object was
+   * already gone.
    */
   delete<T extends ApiObject>(
     resource: Resource<T>,
@@ -47,7 +49,8 @@ export interface Writes {
   ): Promise<boolean>
   /**
    * Changes some fields, and treats a conflict as `delete` does. Use it for the steps of a deletion, such as
-   * the removal of a finalizer. `status` goes to its subresource. Returns undefined if the object is gone.
+   * the removal of a finalizer. Fields of `status` are written to the status subresource. Returns undefined
+   * if the object is gone.
    */
   setFields<T extends ApiObject>(
     resource: Resource<T>,
@@ -60,7 +63,7 @@ export interface Writes {
     object: Persisted<NoInfer<T>>,
     finalizer: string,
   ): Promise<Persisted<T> | undefined>
-  /** Patches any version of the object, but not a successor with the same name. */
+  /** Patches the object whatever its resourceVersion, but never a new object with the same name. */
   patch<T extends ApiObject>(
     resource: Resource<T>,
     object: Persisted<NoInfer<T>>,

@@ -24,7 +24,10 @@ export class AbsentOwners {
   }
 }
 
-/** Uses the full identity, because a reference can have an existing uid with the wrong kind or namespace. */
+/**
+ * The key is the full identity, because a reference can have an existing uid with the wrong kind or
+ * namespace.
+ */
 function keyOf({ apiVersion, kind, namespace, name, uid }: ObjectIdentity): string {
   return [uid, apiVersion, kind, namespace ?? '', name].join('|')
 }

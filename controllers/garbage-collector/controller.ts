@@ -2,12 +2,14 @@
  * The garbage collector. It deletes objects whose owners are all gone, and implements foreground and orphan
  * deletion.
  *
- * It reads every kind, and most have no cache of whole objects. So a graph that is built from their events
- * says what to look at, and each deletion is based on live reads of the object and of its owners.
+ * It reads every kind, and most kinds have no cache of whole objects. So it builds an ownership graph from
+ * the events of all kinds, and uses the graph only to choose which objects to examine. Each deletion is based
+ * on live reads of the object and of its owners.
  *
- * A stale graph cannot show that an object has no further dependents. Foreground and orphan deletions need to
- * know that, so they let every kind catch up. They have queues of their own, in which a broken kind can delay
- * them without delaying an ordinary deletion.
+ * A stale graph cannot prove that an object has no further dependents. Foreground and orphan deletions need
+ * that proof, so they first let the caches of all kinds catch up. They have queues of their own, so that a
+ * broken kind can delay them without delaying an ordinary deletion.
+ *
  * Source: Kubernetes pkg/controller/garbagecollector.
  */
 import { commonKinds } from '../../lib/api/catalog.ts'
@@ -40,9 +42,15 @@ const cachedKinds = new Map(
   collectedKinds(commonKinds).map((kind) => [kind, { isMetadataOnly: bulkyKinds.has(kind.kind) }]),
 )
 const workers = 20
-/** Retries after a live read of an object that the graph lacks and may never see. */
+/**
+ * The result when a live read finds an object that the graph has not observed. The graph may never observe
+ * it, so the object is checked again after a delay.
+ */
 const afterGraphMiss: ReconcileResult = { requeueAfterMs: 5000 }
-/** Without a kind, a foreground deletion risks only the order of deletions. */
+/**
+ * If a foreground deletion goes on without a kind, the only risk is that dependents are deleted after their
+ * owner.
+ */
 const foregroundPatience: Patience = {
   purpose: 'a foreground deletion',
   waitMs: kindWaitMs,
@@ -92,7 +100,10 @@ function removeNode(collector: Collector, uid: string): void {
   enqueue(collector, collector.graph.remove(uid))
 }
 
-/** Without `mayWait`, an object that is part of a foreground deletion is passed on to that queue. */
+/**
+ * Examines one object, and deletes it if it is garbage. If `mayWait` is false, an object that is part of a
+ * foreground deletion is moved to the foreground queue instead.
+ */
 async function collect(
   context: ReconcileContext,
   collector: Collector,
@@ -110,7 +121,8 @@ async function collect(
   if (!kind) return
   const live = await readLive(context.client, kind, identity)
   if (!live) {
-    // Keep the node if the real object has been observed meanwhile, under a name other than the reference's.
+    // Keep the graph's node if the real object has been observed meanwhile, with an identity other than the
+    // one in the reference.
     const current = graph.get(uid)
     if (current && isSameIdentity(current.identity, identity)) removeNode(collector, uid)
     return
@@ -125,7 +137,8 @@ async function collect(
   for (const reference of live.metadata.ownerReferences ?? [])
     owners.push({ reference, state: await readOwnerState(context, collector, { kind, live }, reference) })
   let action = decideCollection({ live, owners, dependents: graph.dependentsOf(uid) })
-  // The object's own dependents decide whether a foreground deletion cascades.
+  // If the object has dependents of its own, it must be deleted in the foreground too. So let all kinds catch
+  // up before concluding that it has none.
   const isCascading = owners.some(({ state }) => state === 'waiting')
   if (isCascading && action.type === 'delete' && action.policy !== 'Foreground') {
     if (!mayWait) return collector.foreground.add(uid)
@@ -200,8 +213,9 @@ async function finishForeground(
   if (isBlocked() || !finalizers.includes(foregroundFinalizer)) return
   await collector.kinds.catchUp(foregroundPatience)
   if (isBlocked()) return
-  // Another finalizer may keep the owner, which then looks solid again. So the dependents that do not block
-  // get one attempt first. They are queued too, which repeats an attempt that fails.
+  // If another finalizer keeps the owner after this one is removed, the owner no longer counts as waiting,
+  // and its dependents would be kept. So first make one attempt to delete the dependents that do not block
+  // the owner. They are also in the queue, which retries an attempt that fails.
   const others = finalizers.length > 1 ? graph.dependentsOf(uid).filter(({ isDeleting }) => !isDeleting) : []
   await inBatches(others, ({ identity }) => collect(context, collector, identity.uid, true))
   await context.removeFinalizer(owner.kind, owner.live, foregroundFinalizer)

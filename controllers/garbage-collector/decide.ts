@@ -49,7 +49,8 @@ export function decideCollection({ live, owners, dependents }: ObservedItem): Co
     sometimes('garbage collector: an object keeps one of its owners')
     return { type: 'drop-references', uids: gone.map(({ reference }) => reference.uid) }
   }
-  // A second deletion would replace the policy of the first, and could delete what a user chose to orphan.
+  // Do not delete the object again. A second deletion would replace the propagation policy of the first, and
+  // could delete dependents that a user chose to orphan.
   if (live.metadata.deletionTimestamp !== undefined) return { type: 'none' }
   if (owners.some(({ state }) => state === 'waiting') && dependents.length > 0) {
     return { type: 'delete', policy: 'Foreground', unblock: dependents.some(({ isWaiting }) => isWaiting) }

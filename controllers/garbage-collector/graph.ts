@@ -115,7 +115,8 @@ export class OwnerGraph {
     const waiting = this.#waitingOwners(node)
     for (const owner of node.owners) this.#unlink(owner.uid, uid)
     const toDelete = [...node.dependents, ...waiting]
-    // A virtual node has the identity that one dependent gave it. Another one may have named the real owner.
+    // A virtual node has the identity from one dependent's reference. Another dependent may refer to the same
+    // uid by the owner's real identity, so check that one too.
     const others = node.isVirtual
       ? this.#claimsOn(node).filter(({ claimed }) => !isSameIdentity(claimed, node.identity))
       : []
@@ -127,7 +128,7 @@ export class OwnerGraph {
     return { toDelete, toOrphan: [] }
   }
 
-  /** The identity that each dependent's reference gives the owner. */
+  /** The identity by which each dependent refers to this owner. */
   #claimsOn({
     identity,
     dependents,
@@ -205,7 +206,7 @@ export function identityOf(object: Identified<ApiObject>): ObjectIdentity {
   return { apiVersion: object.apiVersion, kind: object.kind, namespace: namespace || undefined, name, uid }
 }
 
-/** A dependent in any namespace can name a cluster-scoped owner. */
+/** Whether `claimed` refers to `owner`. A dependent in any namespace can refer to a cluster-scoped owner. */
 function canName(claimed: ObjectIdentity, owner: ObjectIdentity): boolean {
   return isSameIdentity(claimed, { ...owner, namespace: owner.namespace ?? claimed.namespace })
 }

@@ -1,5 +1,6 @@
 /**
- * Finds the resource that an owner reference names, and remembers the objects that wait for an unknown one.
+ * Finds the resource that an owner reference names, and remembers the objects that wait for an unknown kind
+ * to be discovered.
  */
 import { findKindByGvk } from '../../lib/api/catalog.ts'
 import type { Resource } from '../../lib/api/kind.ts'
@@ -12,7 +13,10 @@ export class KindResolver {
   readonly #environment: ControllerEnvironment
   readonly #discovered: DiscoveredKinds
   readonly #graph: OwnerGraph
-  /** By the uid of a waiting object, the identity whose kind is unknown: its own, or that of an owner. */
+  /**
+   * For each waiting object, by its uid: the identity whose kind is unknown, which is the object's own or an
+   * owner's.
+   */
   readonly #unknown = new Map<string, ObjectIdentity>()
 
   /** `requeue` gets the uid of each waiting object whose kind has been discovered. */
@@ -34,7 +38,10 @@ export class KindResolver {
     })
   }
 
-  /** Returns undefined if the kind is unknown, and then lets `uid` wait. @throws ApiError, NetworkError */
+  /**
+   * Returns undefined if the kind is unknown. `uid` is then queued again when the kind is discovered.
+   * @throws ApiError, NetworkError
+   */
   async resolve(identity: ObjectIdentity, uid: string): Promise<Resource | undefined> {
     const known = this.#find(identity)
     if (known) return known

@@ -36,7 +36,10 @@ export class OrphanedOwners {
     return Object.keys((await this.#read())?.data ?? {})
   }
 
-  /** Refuses during an upgrade, while a controller-manager that ignores the record could take over. */
+  /**
+   * Records an owner. This fails during an upgrade, for as long as an older controller-manager that ignores
+   * the record could take over.
+   */
   async add(context: ReconcileContext, uid: string, unreadable: readonly string[]): Promise<void> {
     const older = (await listAll(this.#client.resource(pods, metadata.namespace))).items.find(ignoresRecord)
     if (older)

@@ -1,6 +1,7 @@
 /**
- * The deletion of an owner with the orphan policy. A dependent that kept its reference would be deleted, so
- * every kind must catch up. If a discovered kind cannot, the owner is recorded (`orphaned-owners.ts`).
+ * Deletes an owner with the orphan policy. A dependent that kept its owner reference would later be deleted
+ * as garbage, so the caches of all kinds must first catch up. If the cache of a discovered kind cannot, the
+ * owner is recorded instead (`orphaned-owners.ts`).
  */
 import { commonKinds } from '../../lib/api/catalog.ts'
 import { configMaps } from '../../lib/api/core/config-map.ts'
@@ -16,7 +17,10 @@ import { isCommon, readLive } from './live-reads.ts'
 import { removeOwners } from './metadata-patches.ts'
 import { orphanedOwnersKey } from './orphaned-owners.ts'
 
-/** The record protects the dependents of a missing kind, so the deletion need not wait for long. */
+/**
+ * The record of orphaned owners protects the dependents of a missing kind, so the deletion need not wait long
+ * for that kind.
+ */
 const orphanPatience: Patience = { purpose: 'an orphan deletion', waitMs: 2000, listsAggregated: true }
 const recordPatience: Patience = { ...orphanPatience, waitMs: kindWaitMs }
 const commonNames = new Set(commonKinds.map(resourceName))
@@ -55,7 +59,7 @@ async function releaseDependents(
   collector: Collector,
   owner: ObjectIdentity,
 ): Promise<void> {
-  // Reports that the dependents are unknown. As in Kubernetes, a refused write to one gets no Event.
+  // Reports that the dependents are unknown. As in Kubernetes, a refused write to a dependent gets no Event.
   const reportUnknown = (error: unknown): never => {
     if (error instanceof ApiError && !isConflict(error)) {
       const message = `the deletion waits until its dependents can be orphaned: ${error.message}`
@@ -64,7 +68,8 @@ async function releaseDependents(
     throw error
   }
   const missing = await collector.kinds.catchUp(orphanPatience).catch(reportUnknown)
-  // The record does not protect the common kinds, because each of their deletions would have to read it.
+  // A missing common kind blocks the deletion. The record does not protect those kinds, because the collector
+  // would have to read it before every deletion.
   const common = missing.find((name) => commonNames.has(name))
   if (common) reportUnknown(serviceUnavailable(`cannot list ${common}`))
   // As in Kubernetes, the deletion waits if a known dependent cannot be read.

@@ -48,7 +48,7 @@ async function releaseIfOrphaned(context: ReconcileContext, pod: Pod): Promise<v
   sometimes('job: a pod has outlived its Job', owner !== undefined)
 }
 
-/** See `ObservedJob.failuresMs`. */
+/** The memory of one Job; see `ObservedJob.failuresMs`. */
 const noFailures = (): { failuresMs: ReadonlyMap<string, number> } => ({ failuresMs: new Map() })
 
 async function reconcile(context: ReconcileContext, job: Job): Promise<ReconcileResult | void> {
@@ -80,7 +80,7 @@ async function reconcile(context: ReconcileContext, job: Job): Promise<Reconcile
 }
 
 async function execute(context: ReconcileContext, job: Job, plan: JobPlan): Promise<void> {
-  // The removal of its finalizer gives a pod a new version, which its deletion must name.
+  // Removing a pod's finalizer gives the pod a new resourceVersion, and its deletion must use that version.
   const released = new Map<Pod, Pod | undefined>()
   const releaseAll = async (pods: readonly Pod[]): Promise<void> => {
     for (const pod of pods) if (!released.has(pod)) released.set(pod, await release(context, pod))

@@ -23,7 +23,10 @@ export interface ObservedJob {
   readonly pods: readonly Pod[]
   /** False while a creation is uncertain. Pods are then counted, but not created or deleted. */
   readonly mayAct: boolean
-  /** When the pods that were seen to fail did so, by uid. A deleted pod still delays its replacement. */
+  /**
+   * When each pod that was seen to fail did so, by uid. A failed pod still delays its replacement after it
+   * has been deleted.
+   */
   readonly failuresMs?: ReadonlyMap<string, number>
   /** Whether a suspension removes `startTime`, as with MutableSchedulingDirectivesForSuspendedJobs. */
   readonly resetsStartTime?: boolean
@@ -42,7 +45,7 @@ export interface JobFacts {
   readonly succeededIndexes: ReadonlySet<number>
   /** Undefined without a limit per index. */
   readonly failedIndexes: ReadonlySet<number> | undefined
-  /** By index, the failed pods that are kept until their replacement exists. */
+  /** The failed pods that are kept until their replacement exists, by completion index. */
   readonly predecessors: ReadonlyMap<number, Pod>
 }
 

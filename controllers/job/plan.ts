@@ -168,7 +168,7 @@ function conclude(
   const isFailure = outcome.target === 'FailureTarget'
   const type = isFailure ? 'Failed' : 'Complete'
   const status = withCondition(announced, { type, status: 'True', reason, message }, observed)
-  // The API refuses a completion before the start, which a clock that was set back would give.
+  // The API refuses a `completionTime` before `startTime`, which could result if the clock was set back.
   const completionTime = formatApiTime(Math.max(nowMs, parseApiTime(status.startTime) ?? 0))
   return {
     ...base,
@@ -207,7 +207,8 @@ function manage(observed: ObservedJob, facts: JobFacts, counted: Counted): JobPl
   if (!mayAct) return { ...base, status: counted.status }
   const wasSuspended = isConditionTrue(job.status.conditions, 'Suspended')
   if (job.spec.suspend) {
-    // Without its active pods, this Job is complete rather than suspended.
+    // A Job that already has enough successes is not marked as suspended. It is complete once its active pods
+    // are gone.
     if (hasEnoughSuccesses(job, facts)) return { ...base, status: counted.status, discard: facts.active }
     const condition = { type: 'Suspended', status: 'True', reason: 'JobSuspended', message: 'Job suspended' }
     return {
@@ -279,7 +280,8 @@ function wantedActive({ spec }: Job, { succeeded, active }: JobFacts): number {
 
 /** Pods with a duplicate or invalid index, followed by any that exceed the desired count. */
 function surplusPods({ job, nowMs }: ObservedJob, { active }: JobFacts, wanted: number): readonly Pod[] {
-  // Pods without the finalizer go first: they would not be counted, and their discarding has begun.
+  // Pods without the tracking finalizer are deleted first. They would not be counted, and an earlier
+  // reconcile has already begun to discard them.
   const ranked = rankForDeletion(active, active, nowMs).toSorted(
     (a, b) => Number(isTracked(a)) - Number(isTracked(b)),
   )

@@ -46,7 +46,10 @@ interface Monitor {
   /** The heartbeats of each node, by its uid. */
   readonly health: Map<string, NodeHealth & { readonly node: Node }>
   readonly zones: Map<string, Zone>
-  /** Reports the changes of `health`, which last even if the round that made them is interrupted. */
+  /**
+   * Records the Events for changes to `health`. It is not the run's recorder, because those changes persist
+   * even if the run that made them is interrupted.
+   */
   readonly recorder: ControllerRecorder
   /** If every node is down, the control plane is probably partitioned, so nothing is evicted. */
   isAllDown: boolean
@@ -128,7 +131,10 @@ async function markUnresponsive(context: ReconcileContext, node: Node): Promise<
   for (const pod of readyPods) await markNotReady(context, pod)
 }
 
-/** The kubelet cannot report its pods as not ready, so this does it to remove them from Services. */
+/**
+ * Marks a pod as not ready, which removes it from Services. Its kubelet cannot do that while the node is
+ * unresponsive.
+ */
 async function markNotReady(context: ReconcileContext, pod: Pod): Promise<void> {
   const ready = { ...podCondition(pod, 'Ready'), type: 'Ready', status: 'False' }
   const conditions = setCondition(pod.status.conditions, ready, context.now())

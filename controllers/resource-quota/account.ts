@@ -40,7 +40,10 @@ const isPod = ({ subject }: CountedObject) => subject.group === '' && subject.re
 const uidOf = ({ object }: CountedObject) => object.metadata.uid
 const revisionOf = ({ metadata }: ApiObject) => Number(metadata.resourceVersion)
 
-/** A time before any grace period expires, so that a pod counts until it is deleted. */
+/**
+ * A time before any grace period expires. Measuring at this time makes a terminating pod count until it is
+ * gone.
+ */
 const beforeAnyEndMs = 0
 
 function usedBy(quota: ResourceQuota, objects: Iterable<CountedObject>, nowMs: number): Resources {
@@ -62,7 +65,10 @@ function surplusOf(more: Resources, less: Resources): Resources {
 export interface QuotaInventory {
   readonly quota: ResourceQuota
   readonly objects: readonly CountedObject[]
-  /** Whether `objects` has every object that uses this resource. If not, its usage stays as it is. */
+  /**
+   * Whether `objects` includes every object that uses this resource. If not, the resource's usage is left
+   * unchanged.
+   */
   readonly isCounted: (name: string) => boolean
   readonly wallMs: number
   readonly monotonicMs: number

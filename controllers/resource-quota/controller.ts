@@ -26,7 +26,7 @@ const optional = { isOptional: true }
 
 interface QuotaRecord {
   readonly account: QuotaAccount
-  /** The version that the last reconcile has seen, which says what is counted. */
+  /** The version of the quota that the last reconcile has seen. Its spec says which resources are counted. */
   quota: ResourceQuota
 }
 
@@ -58,7 +58,8 @@ export const resourceQuotaController: ControllerDefinition = {
     const handlerOf = (kind: Resource) => chargeHandler(kind, records, (key) => queue.add(key))
     setup.watchDiscovered((kind) => (builtInKind(kind) ? {} : handlerOf(kind)))
     setup.watch(resourceQuotas).onChange({
-      // If a write that admission has charged fails, no event follows.
+      // Check again later, because no event follows if a write fails after admission has charged the quota
+      // for it.
       update: (_, quota) => queue.addAfter(keyOf(quota), recheckMs),
       delete: ({ metadata: { namespace, name } }) => {
         records.get(namespace)?.delete(name)
@@ -116,7 +117,7 @@ async function reconcile(
   }
   const isAmong = (subjects: readonly QuotaSubject[], resource: string): boolean =>
     subjects.some((subject) => deepEqual(subject, quotaSubjectOf(resource)))
-  // The account remembers each plan, so even one that changes nothing must not rest on stale caches.
+  // Planning changes the account's state, so it must pass the barrier even if the plan writes nothing.
   return await context.irreversibly(async () => {
     const wallMs = context.nowMs()
     const inNamespace = records.get(namespace) ?? new Map<string, QuotaRecord>()
@@ -151,7 +152,8 @@ async function write(
   { account, quota }: QuotaRecord,
   plan: AccountPlan,
 ): Promise<void> {
-  // Write a refund even if it seems to change nothing. Only a conflict reveals a missed charge.
+  // Write a refund even if the status seems unchanged. The cached quota may lack a recent charge, and only a
+  // conflict would reveal that.
   if (plan.credit.size === 0 && isSameStatus(plan.status, quota.status)) return
   try {
     await context.updateStatus(resourceQuotas, { ...quota, status: plan.status })

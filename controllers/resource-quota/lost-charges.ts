@@ -1,11 +1,12 @@
 /**
- * Finds the charges of a quota that no object will ever use or refund, also in a namespace that is never
- * quiet. Such a charge belongs to a write that failed, or to an object whose refund died with an earlier
- * leader.
+ * Finds the *lost charges* of a quota: those that no object will ever use or refund. Such a charge belongs to
+ * a write that failed, or to an object whose refund was lost with an earlier leader. The method also works in
+ * a namespace whose objects change all the time. It does no I/O.
  *
- * The *excess* is what is charged beyond the stored objects. It consists of lost charges and of writes in
- * flight. `settleMs` after a sample of it, those writes have all ended, and the ones that succeeded can be
- * told from later ones by their creation time. The rest of that sample is lost. It does no I/O.
+ * The *excess* is what is charged beyond the usage of the stored objects. It consists of lost charges and of
+ * writes in flight. `settleMs` after the excess was sampled, all writes that were then in flight have ended.
+ * Those that succeeded can be told from later writes by their objects' creation times. Whatever remains of
+ * the sample after subtracting them is lost.
  */
 import type { Resources } from '../../lib/api/core/pod-resources.ts'
 import { maxQuantity, type Quantity, subtractQuantities, zeroQuantity } from '../../lib/api/meta/quantity.ts'
@@ -15,7 +16,10 @@ export const settleMs = 30_000
 
 export interface ExcessSample {
   readonly excess: Resources
-  /** Every object that the sample has counted has at most this revision, and every later one a higher one. */
+  /**
+   * Every object that the sample has counted has at most this revision. Every object that is stored later has
+   * a higher one.
+   */
   readonly revision: number
   readonly wallMs: number
   readonly monotonicMs: number
@@ -43,7 +47,8 @@ export class LostCharges {
    * once.
    */
   find(latest: ExcessSample): Resources {
-    // The last sample of a second is the best, because the fewest later objects have the same creation time.
+    // Keep only the last sample of each second. Creation times are whole seconds, so that sample is the least
+    // likely to share its second with objects that were created after it.
     const secondOf = ({ wallMs }: ExcessSample): number => Math.floor(wallMs / 1000)
     const samples = [...this.#samples.filter((each) => secondOf(each) !== secondOf(latest)), latest]
     const isSettled = (sample: ExcessSample): boolean => latest.monotonicMs - sample.monotonicMs >= settleMs
@@ -67,8 +72,8 @@ export class LostCharges {
     for (const { usage, revision, createdMs } of this.#arrivals)
       if (revision > sample.revision && createdMs <= sample.wallMs)
         lost = subtractQuantities(lost, usage.get(name) ?? zeroQuantity)
-    // A lost charge is part of every later excess. This limits the error if the clocks of two machines
-    // differ.
+    // A lost charge is part of every later excess, so the smallest later excess is an upper bound. That
+    // limits the error if the clocks of two machines differ.
     for (const { excess } of since) {
       const later = excess.get(name) ?? zeroQuantity
       if (later.nano < lost.nano) lost = later

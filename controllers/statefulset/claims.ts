@@ -78,7 +78,7 @@ function isScaledDown(set: StatefulSet, pod: Pod): boolean {
 /** A PVC with new owners. */
 export interface OwnerChange {
   readonly claim: PersistentVolumeClaim
-  /** Set if the PVC's pod is running, and the change therefore gets an Event. */
+  /** Set if the PVC's pod is running. The change is then reported as an Event. */
   readonly runningPod?: string | undefined
 }
 

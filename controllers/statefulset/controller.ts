@@ -70,7 +70,7 @@ async function reconcile(context: ReconcileContext, set: StatefulSet): Promise<R
     await writeClaimOwners(context, set, owners)
     await execute(context, set, { ...plan, repair: repairs })
   } finally {
-    // The status describes the pods that exist, so it is due even if a write was refused.
+    // The status describes the pods that exist, so write it even if another write was refused.
     if (!isSameStatus(plan.status, set.status))
       await context.updateStatus(statefulSets, { ...set, status: plan.status })
   }
@@ -90,7 +90,10 @@ function needsRepair(claims: CacheView<PersistentVolumeClaim>, set: StatefulSet,
   return lacksClaim || relabelled(set, ordinal, pod) !== undefined
 }
 
-/** The desired ordinals come first, in batches. Scaling down and updating wait until none of them fails. */
+/**
+ * Handles the desired ordinals first, in batches. The deletions for scaling down and updating follow only if
+ * none of those has failed.
+ */
 async function execute(context: ReconcileContext, set: StatefulSet, plan: StatefulSetPlan): Promise<void> {
   const { namespace } = set.metadata
 
@@ -110,7 +113,8 @@ async function execute(context: ReconcileContext, set: StatefulSet, plan: Statef
       if (hasStaleClaim(context, set, ordinal)) return
       await reported(context, { set, verb: 'Create', pod }, async () => {
         await ensureClaims(context, set, ordinal)
-        // A pod that is not the set's holds up the higher ordinals too, until it is deleted.
+        // If a pod that the set does not own has this name, fail. That also blocks the higher ordinals until
+        // the pod is deleted.
         if (context.read(podResource).get(namespace, pod)) throw alreadyExists(podResource, pod)
         await context.create(podResource, statefulPod(set, ordinal, revision))
       })

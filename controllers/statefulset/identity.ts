@@ -72,7 +72,7 @@ function identityLabels(set: StatefulSet, ordinal: number): Readonly<Record<stri
   return { [podNameLabel]: podName(set, ordinal), [podIndexLabel]: String(ordinal) }
 }
 
-/** The pod with its labels restored; undefined if it still has the label with its name. */
+/** The pod with its identity labels restored. Undefined if it still has the `pod-name` label. */
 export function relabelled(set: StatefulSet, ordinal: number, pod: Pod): Pod | undefined {
   const { name, labels } = pod.metadata
   if (labels?.[podNameLabel] === name) return undefined

@@ -123,7 +123,8 @@ function planReplicas(view: View): { readonly step: Step; readonly mustWait: boo
 }
 
 /**
- * A pod uses the current revision if it is below the partition or, without one, below the updated ordinals.
+ * A pod gets the current revision if its ordinal is below the partition or, without a partition, below
+ * `status.currentReplicas`. Otherwise it gets the update revision.
  */
 function revisionFor({ set, current, update }: ObservedStatefulSet, ordinal: number): TemplateRevision {
   const { updateStrategy } = set.spec

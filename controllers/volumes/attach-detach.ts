@@ -52,12 +52,15 @@ export const attachDetachController: ControllerDefinition = {
   },
 }
 
-/** The parts of an attachment that wake it. Its error is omitted, or a retry would skip the backoff. */
+/**
+ * The parts of an attachment whose changes queue it. The attach error is left out, or else writing an error
+ * would cause a retry without backoff.
+ */
 function withoutFailure({ metadata, status }: VolumeAttachment): unknown {
   return [metadata.uid, metadata.deletionTimestamp, metadata.finalizers, status.attached === true]
 }
 
-/** By node, the monotonic time at which the wait for an unmount began. */
+/** The monotonic time at which the wait for an unmount began, by node. */
 const noWaits = (): { sinceMs: ReadonlyMap<string, number> } => ({ sinceMs: new Map() })
 
 async function reconcile(context: ReconcileContext, name: string): Promise<ReconcileResult | void> {
@@ -92,8 +95,9 @@ async function reconcile(context: ReconcileContext, name: string): Promise<Recon
 }
 
 /**
- * Returns false if a single-node volume belongs to another attachment. A volume has two if a creation timed
- * out and took effect after the controller had chosen another node. The one that was stored first then wins.
+ * Returns false if the volume can be attached to only one node, and another attachment has it. A volume can
+ * have two attachments if a creation timed out, and took effect after the controller had chosen another node.
+ * The attachment that was stored first then wins.
  */
 function mayAttach(context: ReconcileContext, attachment: VolumeAttachment): boolean {
   if (!isManaged(attachment) || attachment.status.attached) return true

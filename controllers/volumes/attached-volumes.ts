@@ -33,7 +33,10 @@ export function reportAttachedVolumes(setup: ControllerSetup): void {
   setup.reconcileEach(nodes, { name: 'volumes-attached', only, reconcile })
 }
 
-/** Whether this leader has seen an attachment to the node. If not, an unannotated Node is left alone. */
+/**
+ * Whether this leader has seen an attachment to the node. Until it has, the status of a Node without the
+ * annotation for managed attachments is left alone.
+ */
 const notSeen = (): { hasAttachment: boolean } => ({ hasAttachment: false })
 
 async function reconcile(context: ReconcileContext, node: Node): Promise<void> {

@@ -68,7 +68,7 @@ async function attach(context: ReconcileContext, attachment: VolumeAttachment): 
   const { spec, csi, nodeId } = partsOf(context, attachment)
   const { attacher, nodeName } = attachment.spec
   try {
-    // A user can cause both failures, so they are ApiErrors, which are not logged as bugs.
+    // A user can cause both of these failures, so throw ApiErrors, which are not logged as bugs.
     if (csi === undefined)
       throw serviceUnavailable(`the volume of attachment ${attachment.metadata.name} is gone`)
     if (nodeId === undefined) throw serviceUnavailable(`node "${nodeName}" has no CSI driver ${attacher}`)

@@ -31,7 +31,7 @@ const resyncMs = 60_000
 const consumerWaitMs = 15_000
 const provisionWorkers = 10
 
-/** The PVs that no PVC has, by class. */
+/** An index of the PVs that have no `claimRef`, by storage class. */
 const freeIndex = 'free-in-class'
 const claimIndex = 'claim'
 

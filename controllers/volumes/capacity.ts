@@ -65,7 +65,8 @@ export function publishCapacities(setup: ControllerSetup): void {
   setup.watch(csiStorageCapacities).addIndex(classIndex, keys)
   setup.watch(persistentVolumes).addIndex(classIndex, (volume) => [volumeClassOf(volume)])
   setup.watch(csiDrivers)
-  // Ignore updates of capacities. Each measurement can differ, and its write must not cause the next.
+  // Ignore updates of capacities. Each measurement can differ, so the write of one would otherwise trigger
+  // the next.
   const sources = [
     setup.keysOf(storageClasses),
     setup.keysOf(csiStorageCapacities, { keys, only: existence }),

@@ -134,7 +134,10 @@ export function driverParameters(parameters: TextMap | undefined): TextMap {
   return Object.fromEntries(Object.entries(parameters ?? {}).filter(([key]) => !key.startsWith(ownPrefix)))
 }
 
-/** The accessibility requirements: the selected node's topology, or that of every node with the driver. */
+/**
+ * The accessibility requirements: the selected node's topology. Undefined if no node is selected, or if the
+ * driver has no topology keys on it.
+ */
 export function topologyFor(
   context: ReconcileContext,
   driver: string,

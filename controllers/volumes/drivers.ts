@@ -42,7 +42,7 @@ export interface StorageDriver {
   readonly refusal: (request: ProvisionRequest) => string | undefined
   /** Idempotent by name. */
   readonly create: (request: ProvisionRequest) => Promise<ProvisionedSpec>
-  /** Whether another node could avoid the error of `create`. By default, one could. */
+  /** Whether choosing another node could avoid this error of `create`. Default: true. */
   readonly blamesNode?: (request: ProvisionRequest, error: unknown) => boolean
   /** Makes the volume at least this large. Idempotent. */
   readonly expand: (volume: PersistentVolume, sizeBytes: number) => Promise<Expanded>
@@ -112,8 +112,8 @@ export function watchDrivers(setup: ControllerSetup): void {
 }
 
 /**
- * Whether the driver runs its own sidecar for `method`. Nothing in the API ties the two together, so this
- * looks for a sidecar whose pod names the driver, or the driver's socket.
+ * Whether the driver runs its own sidecar for `method`. Nothing in the API links a sidecar to its driver, so
+ * this looks for a sidecar whose pod spec mentions the driver's name, as in the path of its socket.
  */
 export function hasOwnSidecar(context: ReconcileContext, driver: string, method: CsiMethod): boolean {
   return context

@@ -1,6 +1,6 @@
 /**
- * Creates a PVC, owned by the pod, for each generic ephemeral volume. If an unrelated PVC has its
- * name, that one is not modified and the pod stays pending.
+ * Creates a PVC, owned by the pod, for each generic ephemeral volume. If an unrelated PVC already has that
+ * name, it is not modified and the pod stays pending.
  *
  * Source: KEP-1698; Kubernetes pkg/controller/volume/ephemeral.
  */

@@ -55,7 +55,8 @@ async function reconcile(context: ReconcileContext, claim: PersistentVolumeClaim
   if (waitsForNode(claim)) return
   const write = (of: PersistentVolumeClaim, growth: ExpansionStage) =>
     setClaimStatus(context, of, expansionStatus(of, growth, context.now()))
-  // A retry keeps the last error: a changed status would bring the claim back without its backoff.
+  // A retry keeps the last error in the status. Changing the status would queue the claim again without its
+  // backoff.
   const updated = isResizing(claim) ? claim : await write(claim, { state: 'requested' })
   try {
     await write(updated, await grow(context, { claim, volume, driver }))

@@ -37,8 +37,9 @@ export function planProtection(
 }
 
 /**
- * An unscheduled pod does not count, because no kubelet starts a pod with a terminating PVC. A terminated pod
- * does not protect its ephemeral PVCs, because foreground deletion would then deadlock.
+ * An unscheduled pod does not count, because no kubelet starts a pod with a terminating PVC. A deleted pod
+ * whose grace period is 0 does not protect its ephemeral PVCs, because foreground deletion would then
+ * deadlock.
  */
 export function usesClaim(pod: Pod, name: string): boolean {
   const isShutDown =

@@ -72,7 +72,7 @@ function volumeNameOf({ metadata }: PersistentVolumeClaim): string {
   return `pvc-${metadata.uid}`
 }
 
-/** External provisioners look for this annotation. Returns whether it was missing. */
+/** Sets the annotation that external provisioners look for. Returns whether it was missing. */
 async function noteProvisioner(
   context: ReconcileContext,
   claim: PersistentVolumeClaim,
@@ -170,7 +170,7 @@ export async function removeStorage(
 ): Promise<string | undefined> {
   const { annotations, finalizers = [], deletionTimestamp } = volume.metadata
   const provisioner = annotations?.[provisionedByAnnotation]
-  // An external provisioner decides about any CSI volume.
+  // A CSI volume without the annotation is left to an external provisioner.
   if (provisioner === undefined)
     return volume.spec.csi ? undefined : 'it was not dynamically provisioned, so no driver can delete it'
   const isHeld = finalizers.includes(storageFinalizer)
