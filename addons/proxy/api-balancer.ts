@@ -1,12 +1,15 @@
 /**
- * Sends the `kubernetes` Service through a load balancer beside the apiservers, which moves its clients away
- * from one that freezes. The API still lists the apiservers as the endpoints, for scrapers and for
- * NetworkPolicies.
+ * Sends the traffic of the `kubernetes` Service through a load balancer on the apiservers' host, which moves
+ * clients away from an apiserver that freezes. The API still lists the apiservers as the Service's endpoints,
+ * for metrics scrapers and for NetworkPolicies.
  */
 import { aliasTargetOf } from '../../lib/api/discovery/apiserver-aliases.ts'
 import type { EndpointSlice } from '../../lib/api/persisted.ts'
 
-/** Returns the slices, with `port` in place of the apiservers' own, and without aliases. */
+/**
+ * Returns the slices with `port` in place of the apiservers' own ports, and without the apiservers' alias
+ * addresses.
+ */
 export function throughBalancer(
   slices: readonly EndpointSlice[],
   port: number | undefined,

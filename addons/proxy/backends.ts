@@ -98,7 +98,9 @@ const ownRule = /^-A KUBE-.*/gm
 export function iptablesBackend(kernel: KernelRules, digest: TextHasher): ProxyBackend {
   const knownDigest = memoized(digest)
   let text: string | undefined
-  /** How `iptables-save` showed the rules after a full sync, unless they have been updated since. */
+  /**
+   * The output of `iptables-save` after the last full sync. Undefined if the rules have been updated since.
+   */
   let listed: string | undefined
   let chains: ReadonlySet<string> = new Set()
   return {
@@ -137,8 +139,8 @@ export function iptablesBackend(kernel: KernelRules, digest: TextHasher): ProxyB
 /** `nodeAddresses` returns the addresses on which node ports are served. */
 export function ipvsBackend(kernel: KernelRules, nodeAddresses: () => readonly string[]): ProxyBackend {
   /**
-   * What IPVS holds. 'unknown' makes the next `apply` read it from the kernel. Undefined, as after a failure,
-   * makes the next `apply` clear it.
+   * The table that IPVS holds. If this is 'unknown', the next `apply` reads the table from the kernel. If it
+   * is undefined, as after a failure, the next `apply` clears the table.
    */
   let applied: IpvsTable | 'unknown' | undefined = 'unknown'
   let firewall = ''

@@ -1,6 +1,6 @@
 /**
  * The proxy's rules on a host that is not a node, for the addresses of load balancers. Connection tracking
- * keeps each flow with its endpoint, whatever becomes of the other endpoints and nodes.
+ * keeps each flow with its endpoint, whatever happens to the other endpoints and nodes.
  */
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { KernelRules } from './kernel-rules.ts'
@@ -24,7 +24,7 @@ const network = { family: 'IPv4', clusterCidr: '', unfilteredBridgeCidr: undefin
 
 /**
  * Moves the host's own flows to source ports below the ephemeral range. A direct connection to the same pod,
- * as for a published port, could otherwise draw the same port. The kernel would then translate that
+ * as for a published port, could otherwise get the same source port. The kernel would then translate that
  * connection too, and a firewall's reload, which suspends all translation, would reset it.
  */
 const sourcePorts: NftChain = {

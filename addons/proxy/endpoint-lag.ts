@@ -14,7 +14,7 @@ import { parseDuration } from '../../lib/platform/encoding/duration.ts'
 const lagMsMax = 60_000
 
 interface DelayedSlice {
-  /** The state that the rules follow. Undefined if the slice did not exist in that state. */
+  /** The version of the slice that the rules currently reflect. Undefined if the slice did not exist yet. */
   visible: EndpointSlice | undefined
   /** All pending changes of one slice have the same lag, so they stay in order. */
   readonly lagMs: number

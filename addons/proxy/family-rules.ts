@@ -64,7 +64,7 @@ export class FamilyRules {
       clusterCidr: clusterCidr.split(',').find((range) => isRangeOf(family, range)) ?? '',
       podCidr: podRangeOf(node, family),
     }
-    // The file comes first, so that it is never older than the kernel's rules.
+    // Write the state file first, so that it is never older than the kernel's rules.
     lastKnown.write(wanted)
     await this.#write(wanted, facts.isPeriodic)
   }

@@ -2,7 +2,7 @@
 import type { IpFamily } from '../../lib/api/meta/ip-address.ts'
 import type { ServiceTarget } from './rules.ts'
 
-/** The conntrack entries with one destination before and one after translation. */
+/** The conntrack entries that share an original destination and a translated destination. */
 export interface UdpFlow {
   readonly original: ServiceTarget
   readonly actual: ServiceTarget

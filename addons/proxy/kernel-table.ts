@@ -46,7 +46,8 @@ export class KernelTable {
     this.#content = next
     if (!this.#needsReference) return
     const listed = await this.#read()
-    // If another program flushed the table between the write and the listing, the listing is no reference.
+    // If another program flushed the table between the write and the listing, the listing cannot serve as the
+    // reference.
     this.#reference = listed && outlineOf(listed) === outlineOf(next) ? { written: next, listed } : undefined
     this.#needsReference = false
   }
@@ -62,8 +63,9 @@ export class KernelTable {
       this.#needsReference = true
       return
     }
-    // A part that is listed as in the reference still holds what was written then. Any other part keeps nft's
-    // wording, so the next `apply` rewrites it wherever that wording differs from the wanted one.
+    // If nft lists a part exactly as in the reference, the part still holds what was written then. Any other
+    // part is recorded as nft lists it, so the next `apply` rewrites it wherever that text differs from the
+    // wanted rules.
     const translate = <T>(partsOf: (table: NftTable) => ReadonlyMap<string, T>): Map<string, T> => {
       const parts = new Map(partsOf(present))
       for (const [name, part] of parts) {

@@ -38,14 +38,14 @@ export interface NetworkPoliciesConfig {
   /** Whether the kubelet asks `enforcedFor` before it starts a pod that a policy selects. */
   readonly isAwaited?: boolean
   /**
-   * The path prefix of the state files. They give the next process the rules, and the local pods, which the
-   * API may no longer have by then.
+   * The path prefix of the state files. They pass the rules and the local pods on to the next process,
+   * because by then the API may no longer have those pods.
    */
   readonly statePrefix?: string | undefined
   /**
    * Called before a missing policy table is written. After a flush, the Service rules must return together
-   * with the policy rules. Policies turn conntrack on, and without a NAT chain, conntrack drops each new flow
-   * whose ports clash with those of an earlier, translated one.
+   * with the policy rules. The policy rules turn conntrack on, and without a NAT chain, conntrack drops each
+   * new flow whose ports clash with those of an earlier flow that was translated.
    */
   readonly onMissingTable: () => void
 }
@@ -105,7 +105,7 @@ class PolicyWorker implements NetworkPolicies {
   readonly #digest: (text: string) => string
   #watches: Watches | undefined
   readonly #tables: ReadonlyMap<IpFamily, KernelTable>
-  /** By address, the local pods that were deleted before they had ended. */
+  /** The local pods that were deleted before they had stopped, by address. */
   readonly #deleted = new Map<string, { readonly pod: PolicyPod; readonly untilMs: number }>()
   readonly #lastKnown: LastKnown<readonly PolicyPod[]>
   readonly #lastTables: LastKnown<readonly WantedTable[]>

@@ -75,7 +75,8 @@ export function nftScripts(
 
 /**
  * Splits a script that is too large for one transaction. The commands for one chain or set stay together if
- * possible, so that none is empty in between. Undefined for a single command.
+ * possible, so that no chain or set is empty between the two transactions. Undefined if the script is a
+ * single command.
  */
 export function halvesOf(script: string): readonly string[] | undefined {
   const lines = script.trimEnd().split('\n')

@@ -84,8 +84,9 @@ export function createKernelRules(processes: Processes, options: KernelOptions =
         if (!(await turnOn(path))) throw new Error(`IPVS needs ${path} to be 1, and it cannot be set`)
     },
     async deleteFlow(flow, family = 'IPv4') {
-      // conntrack gives up if an entry expires just before its deletion, and leaves all later entries. It
-      // also exits with 1 when there was nothing to delete, so only its summary shows that it has finished.
+      // conntrack gives up if an entry expires just before it is deleted, and then leaves all later entries
+      // in place. It also exits with 1 when there was nothing to delete, so only its summary line shows that
+      // it has finished.
       const args = [...conntrackArgs(flow), '-f', family.toLowerCase()]
       for (let attempt = 1; ; attempt += 1) {
         const { stderr } = await run('conntrack', args, undefined, true)

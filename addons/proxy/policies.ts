@@ -26,7 +26,10 @@ export interface PolicyPod {
 export interface PolicyInput {
   readonly policies: readonly NetworkPolicy[]
   readonly pods: readonly PolicyPod[]
-  /** Local pods that may outlive their objects. They stay isolated, but no rule admits them as peers. */
+  /**
+   * Local pods that may still run although their objects are deleted. They stay isolated, but no rule admits
+   * them as peers.
+   */
   readonly deletedPods?: readonly PolicyPod[]
   /** Labels by namespace. */
   readonly namespaces: ReadonlyMap<string, Readonly<Record<string, string>>>
@@ -38,8 +41,8 @@ export interface PolicyInput {
 }
 
 /**
- * A rule that allows this port on an apiserver's host allows that apiserver. Charts name this port to reach
- * the API, but apiservers that share an address cannot all listen on it.
+ * A rule that allows this port on an apiserver's host allows that apiserver. Helm charts name this port to
+ * reach the API, but apiservers that share an address cannot all listen on it.
  */
 const usualApiPort = 6443
 
@@ -191,8 +194,9 @@ function allowRuleOf(rule: {
 }
 
 /**
- * Policies see a packet after its translation. So a rule that allows an apiserver, at its own address or its
- * alias, must allow where such packets go: the apiserver's own port, and the load balancer on its host.
+ * Policies see a packet after its destination has been translated. So a rule that allows an apiserver, at its
+ * own address or its alias, must also allow the destinations that such packets are translated to: the
+ * apiserver's own port, and the load balancer on its host.
  */
 function apiRulesOf(
   { apiservers = [], apiBalancerPort }: PolicyInput,
@@ -242,7 +246,8 @@ function podsOf(
   if (namespaceSelector === undefined) return (pod) => pod.namespace === namespace && isPod(pod.labels)
   const isNamespace = selecting(namespaceSelector)
   return (pod) => {
-    // A namespace that the cache lacks must not count as one without labels, which `NotIn` would admit.
+    // A namespace that is missing from the cache must not count as a namespace without labels, because a
+    // `NotIn` selector would match that.
     const labels = namespaces.get(pod.namespace)
     return labels !== undefined && isNamespace(labels) && isPod(pod.labels)
   }

@@ -241,7 +241,8 @@ class ProxyWorker implements Proxy {
       if (isHeadlessSlice(slice)) return
       const { namespace, labels } = slice.metadata
       const service = sources.services.get(namespace, labels?.['kubernetes.io/service-name'] ?? '')
-      // The first list is no change, and a restarted proxy must keep the endpoints that it has served.
+      // Apply no lag before the first sync. The first list is not a change, and a restarted proxy must keep
+      // the endpoints that it was serving.
       this.#lag.noteChange(keyOf(slice), this.#loop.lastSyncedMs === undefined ? undefined : service, change)
     }
     sources.slices.onChange({
@@ -278,7 +279,7 @@ class ProxyWorker implements Proxy {
 
   probe(path: '/healthz' | '/livez'): HttpResponse {
     return healthResponse(path, {
-      // As upstream, a proxy is alive while it waits for its first list of Services.
+      // As in upstream, a proxy counts as healthy while it waits for its first list of Services.
       isHealthy: !this.#loop.isLate,
       lastUpdated: this.health().lastUpdated,
       families: this.#programmed,

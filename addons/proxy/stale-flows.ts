@@ -1,7 +1,7 @@
 /**
- * Deletes stale conntrack entries. A UDP flow has no end, so it would keep going to a removed endpoint for as
- * long as packets arrive, or keep bypassing the rules if it began while they were missing. The flows are read
- * from the kernel, so a new process deletes only those that are stale.
+ * Deletes stale conntrack entries. A UDP flow is never closed, so it would keep going to a removed endpoint
+ * for as long as packets arrive. A flow that began while the rules were missing would likewise keep bypassing
+ * them. The flows are read from the kernel, so a new process deletes only those that are stale.
  *
  * Source: `pkg/proxy/conntrack/cleanup.go`.
  */
@@ -19,7 +19,7 @@ export class FlowCleaner {
   readonly #family: IpFamily
   readonly #log: Log
   #latest: Frontends = new Map()
-  /** While a cleanup is due, all frontends that have existed since the last one. */
+  /** All frontends that have existed since the last cleanup. Undefined unless a cleanup is due. */
   #uncleaned: Frontends | undefined
 
   constructor({
@@ -33,9 +33,9 @@ export class FlowCleaner {
   }
 
   /**
-   * Call it after the rules for `services` have been written. A failure is logged, and tried again next time.
-   * With `hasMoreChanges`, a cleanup is postponed to the next call, but only once. A cleanup is slow on a
-   * busy node, and cheapest when a pod has left all of its Services.
+   * Call this after the rules for `services` have been written. A failure is logged, and the next call tries
+   * again. With `hasMoreChanges`, the cleanup is postponed to the next call, but only once. Postponing pays
+   * because a cleanup is slow on a busy node, and is cheapest once a pod has left all of its Services.
    */
   async clean(
     services: readonly VirtualService[],
@@ -60,7 +60,10 @@ export class FlowCleaner {
   }
 }
 
-/** Whether an endpoint has gone, or a frontend may have had flows before it had an endpoint. */
+/**
+ * Whether the change can leave stale flows: an endpoint was removed, or a frontend may have had flows before
+ * it had an endpoint.
+ */
 function canStrandFlows(previous: Frontends, next: Frontends): boolean {
   return [...new Set([...previous.keys(), ...next.keys()])].some((key) => {
     const before = previous.get(key)?.map(({ ip, port }) => `${ip} ${port}`)

@@ -1,6 +1,6 @@
 /**
- * Calls `sync` after a change, at most once per `minIntervalMs`, and has it verify the kernel's state once
- * per `maxIntervalMs`, however many changes there are. Failures are retried with backoff.
+ * Calls `sync` after a change, at most once per `minIntervalMs`. Once per `maxIntervalMs`, however many
+ * changes there are, the call also verifies the kernel's state. Failures are retried with backoff.
  */
 import { type Clock, sleep, pollingClock } from '../../lib/platform/clock.ts'
 import { deferred } from '../../lib/platform/async/deferred.ts'
@@ -11,7 +11,7 @@ export interface SyncLoopOptions {
   readonly clock: Clock
   readonly minIntervalMs: number
   readonly maxIntervalMs: number
-  /** `isPeriodic` is true if the kernel's state must be verified, which is also so after a failure. */
+  /** `isPeriodic` is true if the kernel's state must be verified: once per period, and after a failure. */
   readonly sync: (isPeriodic: boolean) => Promise<void>
   readonly onFailure: (error: unknown, failures: number, retryMs: number) => void
 }
@@ -65,7 +65,7 @@ export class SyncLoop {
     this.#wake?.()
   }
 
-  /** Brings the next verification forward, if the loop runs. */
+  /** Makes the next verification happen now, if the loop is running. */
   verifyNow(): void {
     this.#verifyAtMs = this.#options.clock.monotonicMs()
     this.#wake?.()

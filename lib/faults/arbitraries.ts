@@ -137,7 +137,9 @@ function suits(kind: string, name: string): boolean {
   return isAppliedBy('real-pods', { kind }) && takes(isTargetedKind(kind) ? kind : 'partition', target)
 }
 
-/** Replication hides the crash of a minority, so two crashes in three hit a majority or all targets. */
+/**
+ * Replication hides the crash of a minority, so two of three generated crashes hit a majority or all targets.
+ */
 function simultaneousFaults(
   kind: FaultKind,
   targets: readonly string[],
@@ -153,7 +155,7 @@ function simultaneousFaults(
     return minorities.map(([target = '', ...others]) => [
       { kind: 'split', target, with: others, from: ['rest'] },
     ])
-  // Users pin seeds, and any other way to draw one target would change their schedules.
+  // Do not change how a single target is drawn. Users pin seeds, and the change would alter their schedules.
   const groups =
     kind === 'kill' || isPowerLoss(kind)
       ? fc.oneof(...[1, half + 1, targets.length].map((count) => some(Math.min(count, countMax))))
@@ -197,7 +199,10 @@ export function singleFaults(options: ScheduleOptions): fc.Arbitrary<Fault> {
   })
 }
 
-/** A link needs two processes. Another draw would change the rest of each seed's schedule, so this maps. */
+/**
+ * Gives a link fault two different ends. It maps the drawn value instead of drawing again, which would change
+ * the rest of each seed's schedule.
+ */
 function withTwoEnds(fault: Fault, members: readonly string[]): Fault {
   if (!('to' in fault) || fault.to !== fault.target) return fault
   if (fault.to === 'leader') return { ...fault, to: 'follower' }
@@ -254,7 +259,10 @@ class ScheduleArbitrary extends fc.Arbitrary<Schedule> {
     this.#source = source
   }
 
-  /** Without fast-check's bias to small values, which would crowd the faults at both ends of the run. */
+  /**
+   * Generates without fast-check's bias towards extreme values, which would crowd the faults at both ends of
+   * the run.
+   */
   generate(random: fc.Random): fc.Value<Schedule> {
     return new fc.Value(this.#source.generate(random, undefined).value, undefined)
   }
@@ -268,7 +276,10 @@ class ScheduleArbitrary extends fc.Arbitrary<Schedule> {
   }
 }
 
-/** The list without all items, then without each half, each quarter and so on down to single items. */
+/**
+ * Yields the empty list, then the list without each half, without each quarter, and so on down to single
+ * items.
+ */
 export function* shorterLists<T>(list: readonly T[]): Generator<readonly T[]> {
   for (let length = list.length; length >= 1; length = Math.floor(length / 2)) {
     for (let end = list.length; end >= length; end -= length) yield list.toSpliced(end - length, length)

@@ -116,13 +116,16 @@ export type FaultDriverName =
   | 'members'
   /** `simulate()` and `npm run sim`: `harness/sim/faults/sim-target.ts`. */
   | 'simulation'
-  /** The machine of a cluster whose life is checked: `harness/workloads/life/machine-target.ts`. */
+  /**
+   * The machine under a cluster, in the tests of a cluster's life:
+   * `harness/workloads/life/machine-target.ts`.
+   */
   | 'life'
 
 /**
  * What a fault does to the processes or the packets of its target. Reports use it to say what a run has
- * tested, and operations to find out whether a process can work. `other` neither stops nor cuts off the
- * target as a whole.
+ * tested, and operations use it to find out whether a process can work. `other` neither stops nor cuts off
+ * the target as a whole.
  */
 type Harm = 'crash' | 'power-loss' | 'freeze' | 'partition' | 'bad-network' | 'other'
 
@@ -373,7 +376,10 @@ export type FaultEffect<K extends FaultKind = FaultKind> = {
   [Kind in K]: { readonly kind: Kind } & FieldsOf<(typeof faultKinds)[Kind]>
 }[K]
 
-/** A fault that lasts until its caller ends it. If it has a duration, a target may end it some time later. */
+/**
+ * A fault that lasts until its caller ends it. If it has a duration, the target may also end it by itself,
+ * some time after that duration.
+ */
 export type UntimedFault = FaultEffect & { readonly target: ProcessOrRole; readonly durationMs?: number }
 
 export type Fault = FaultEffect & {
@@ -405,7 +411,7 @@ export interface Injection {
   readonly witness?: WitnessReport | undefined
 }
 
-/** A user or a newer release can name a kind that has no row. */
+/** Look up by any string, because a user or a newer release can name a kind that has no row. */
 const rows: ReadonlyMap<string, KindRow> = new Map(Object.entries(faultKinds))
 
 export function fieldsOfKind(kind: string): Record<string, FaultParameter<unknown>> {
@@ -432,7 +438,10 @@ export function completed(schedule: WrittenSchedule): Schedule {
   return schedule.map((fault) => (fault?.kind === 'isolate' ? { direction: 'both', ...fault } : fault))
 }
 
-/** Says what is wrong with a fault that a user has written. `more` are further fields that it needs. */
+/**
+ * Says what is wrong with a fault that a user has written. `more` are further fields that the fault must
+ * have.
+ */
 export function faultFlawOf(
   fault: UntimedFault,
   more?: Record<string, FaultParameter<unknown>>,

@@ -9,7 +9,7 @@ export interface LinkScope {
   readonly hosts: readonly string[]
 }
 
-/** The fault must name processes, not roles. One without a topology affects all links of its target. */
+/** The fault must name processes, not roles. A fault without a topology affects all links of its target. */
 export function linksOf(fault: UntimedFault, { members, hosts }: LinkScope): readonly NetworkLink[] {
   const { target } = fault
   const others = hosts.filter((host) => host !== target)

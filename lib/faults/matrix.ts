@@ -1,6 +1,6 @@
 /**
- * Every single failure that a default cluster must work through: each leaves a quorum, and one connected
- * replica of each component. The simulation and the tests of real processes run the rows that they can apply.
+ * Every single failure that a default cluster must survive. Each leaves a quorum, and one connected replica
+ * of each component. The simulation and the tests of real processes each run the rows that they can apply.
  */
 import type { FaultEffect, ProcessOrRole, UntimedFault } from './fault.ts'
 
@@ -44,7 +44,7 @@ function each(
   return targets.flatMap((target) => effects.map((effect) => [{ ...effect, target }]))
 }
 
-/** The loss of the links from `one` to `others`, of the links back, and of both. */
+/** Returns three partitions between `one` and `others`: outbound, inbound and bidirectional. */
 function linkFailures(one: ProcessOrRole, others: readonly ProcessOrRole[]): readonly CombinedFailure[] {
   const out: CombinedFailure = others.map((to) => ({ kind: 'cut', target: one, to }))
   const back: CombinedFailure = others.map((target) => ({ kind: 'cut', target, to: one }))

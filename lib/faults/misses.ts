@@ -5,7 +5,7 @@ import { describeFault, type Fault, type Injection, targetRoles, type Schedule }
 /** Something that a run was asked to do and did not do. */
 export interface Miss {
   readonly message: string
-  /** Whether the miss follows from the input alone. Otherwise, another timing could have avoided it. */
+  /** Whether the input alone caused the miss. If false, another timing could have avoided it. */
   readonly isMistake: boolean
 }
 

@@ -1,5 +1,5 @@
 /**
- * The runner of faults, named after Jepsen's. It resolves roles, injects faults into a `InjectionTarget`,
+ * The runner of faults, named after Jepsen's. It resolves roles, injects faults into an `InjectionTarget`,
  * removes them again and keeps a record. It uses only the clock that it is given, so it runs in virtual and
  * in real time.
  */
@@ -36,7 +36,10 @@ export class Nemesis {
     this.#options = options
   }
 
-  /** The faults that hit a process, in the order in which they began. An active one ends at the present. */
+  /**
+   * The faults that hit a process, in the order in which they began. The end time of an active fault is the
+   * present.
+   */
   get injections(): readonly Injection[] {
     const nowMs = this.#options.clock.monotonicMs()
     return this.#injections
@@ -44,7 +47,10 @@ export class Nemesis {
       .map((injection) => ({ ...injection, endMs: Math.min(injection.endMs, nowMs) }))
   }
 
-  /** The times of the schedule and the pace count from this call. Resolves when no fault is active. */
+  /**
+   * Runs a schedule, and resolves when no fault is active any more. The times in `schedule` and `pace` count
+   * from this call.
+   */
   async run(schedule: Schedule, pace: Pace): Promise<void> {
     const { clock, target, signal } = this.#options
     const endMs = 'endMs' in pace ? clock.monotonicMs() + pace.endMs : Number.POSITIVE_INFINITY
@@ -81,7 +87,7 @@ export class Nemesis {
     await Promise.all(ends).finally(() => Promise.allSettled(ends))
   }
 
-  /** Holds the faults while `observe` runs, and passes it the processes that they hit, if any. */
+  /** Keeps the faults active while `observe` runs, and passes it the processes that they hit, if any. */
   async during<T>(
     faults: readonly UntimedFault[],
     observe: (processes: readonly string[]) => Promise<T>,
@@ -111,7 +117,9 @@ export class Nemesis {
     await end()
   }
 
-  /** All roles are resolved before the first fault can change them. If one fault fails, none stays. */
+  /**
+   * Resolves all roles before the first fault can change who has them. If one fault fails, none stays active.
+   */
   async #begin(faults: readonly (UntimedFault & { readonly atMs?: number })[], cause?: string) {
     const { clock, target, onChange } = this.#options
     const resolved = await Promise.all(faults.map((fault) => this.#resolve(fault, cause)))

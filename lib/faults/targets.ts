@@ -19,7 +19,8 @@ export function isRole(target: string): boolean {
 
 /**
  * Replaces each role with the processes that have it, and completes the names of pods. A role that is named
- * twice stands for two processes. After `kill leader`, the `leader` of `start` is the killed member.
+ * twice stands for two processes. After `kill leader`, `start leader` starts the killed member, and not the
+ * new leader.
  * @throws FaultRefused if no process has a role
  */
 export function resolveTargets(

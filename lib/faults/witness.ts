@@ -1,7 +1,8 @@
 /**
- * A fault that has been applied may still have done nothing: no packet crosses a partition, or no write meets
- * a full disk. A witness is something that is observed at the target while the fault lasts. Each row of
- * `faultKinds` names one, and a fault without its witness does not count towards the verdict "held".
+ * A fault that has been applied may still have had no effect, as when no packet tries to cross a partition,
+ * or no write reaches a full disk. A *witness* is evidence of the effect, observed at the target while the
+ * fault lasts. Each row of `faultKinds` names one, and a fault whose witness was not seen does not count
+ * towards the verdict "held".
  */
 
 /** Each witness, with the advice for a fault that lacks it. The advice completes "To make it count, …". */
@@ -54,7 +55,10 @@ export function cutLinksReport(areCut: boolean): WitnessReport {
   return reportOf(areCut, 'its links stayed cut', 'its links were not all cut')
 }
 
-/** One report for a fault that has hit several targets. It is seen if any of its parts was. */
+/**
+ * One report for a fault that has hit several targets. The witness counts as seen if it was seen at any of
+ * them.
+ */
 export function mergedReport(reports: readonly (WitnessReport | undefined)[]): WitnessReport | undefined {
   const made = reports.filter((report) => report !== undefined)
   if (made.length === 0) return undefined

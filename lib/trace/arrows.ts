@@ -42,7 +42,7 @@ export function arrowsOf(trace: Trace): readonly Arrow[] {
           earlier.findLast((each) => unmatched.has(each)) ??
           (isWithinSpan(trace.complete, receiver.atMs) ? earlier.at(-1) : undefined) ??
           equal.find((each) => unmatched.has(each) && each.sender.atMs <= receiver.atMs + skewMsMax)
-        // An equal message that is missing from the record may be the one that arrived.
+        // The message that arrived may be an identical one that is missing from the sender's record.
         if (
           arrow === undefined ||
           (receiver.atMs - arrow.sender.atMs > skewMsMax &&
@@ -70,7 +70,10 @@ function keyOf(
   return [from, to, type, term, index, count, isGranted, tag].join()
 }
 
-/** A message without a recorded arrival is lost only if an arrival would have been recorded. */
+/**
+ * Returns a test of whether a message without a recorded arrival was lost. It was only if its arrival would
+ * have been recorded.
+ */
 function lossTest(trace: Trace): (arrow: Arrow) => boolean {
   const { events, complete } = trace
   const faults = faultsOf(trace)

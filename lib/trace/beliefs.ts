@@ -16,9 +16,12 @@ export interface Belief {
   readonly recordedMs: number
   /** `down` or `paused`. */
   readonly absence?: string | undefined
-  /** The member is absent, or may have changed since without recording it. */
+  /** The member is down or paused, or its state may have changed since without being recorded. */
   readonly isOld?: boolean
-  /** The log of this leader is the part that its followers have received, and may have been longer. */
+  /**
+   * This leader's log is reconstructed from what its followers have received. The real log may have been
+   * longer.
+   */
   readonly isLogFromFollowers?: boolean
 }
 
@@ -79,8 +82,9 @@ export function beliefsAt(
 }
 
 /**
- * A real member records nothing between elections. But only its leader changes its log, so if the leader has
- * been silent since `atMs`, the member's next recorded turn shows the log as it was then.
+ * Fills in a member's log at `atMs` from its next recorded turn. A real member records nothing between
+ * elections. But only the leader changes a follower's log, so if the leader has been silent since `atMs`, the
+ * next turn still shows the log as it was then.
  */
 function withLogOfNextTurn(belief: Belief, turns: readonly (RaftTurn & EventOrigin)[], atMs: number): Belief {
   const next = turns.find((turn) => turn.process === belief.name && turn.atMs > atMs)
@@ -92,7 +96,10 @@ function withLogOfNextTurn(belief: Belief, turns: readonly (RaftTurn & EventOrig
   return { ...belief, state, commitIndex, isOld: false }
 }
 
-/** A leader has at least the entries of its term, and the commit index, that its followers have from it. */
+/**
+ * Extends a leader's log from its followers' records. The leader has at least the entries of its term that
+ * they have, and at least their commit index.
+ */
 function withLogOfFollowers(belief: Belief, witnesses: readonly TracedMemberState[]): Belief {
   const { state: own } = belief
   if (own?.role !== 'leader') return belief
@@ -108,12 +115,13 @@ function withLogOfFollowers(belief: Belief, witnesses: readonly TracedMemberStat
   return { ...belief, state: { ...own, lastIndex, commitIndex }, commitIndex, isLogFromFollowers: true }
 }
 
-/** By process. The last period of each has no end. */
+/** The periods of each process. The last period of a process has no end. */
 export function periodsOf(events: readonly TraceEvent[]): ReadonlyMap<string, readonly Period[]> {
   const lanes = new Map<string, Period[]>()
   const gapEndsMs = new Map<string, number>()
   for (const event of events) {
-    // The supervisor may still have recorded a restart, which must not seem to end the gap.
+    // Skip the events within a gap. The supervisor may have recorded a restart there, which must not seem to
+    // end the gap.
     if (event.atMs < (gapEndsMs.get(event.process) ?? -Infinity)) continue
     if (event.type === 'gap') gapEndsMs.set(event.process, event.endMs)
     const periods = lanes.get(event.process) ?? []
@@ -155,7 +163,10 @@ function roleAfter(event: TraceEvent, periods: readonly Period[]): Pick<Period, 
   }
 }
 
-/** At most `count` indexes: those that matter most, and then the ones before them. Sorted. */
+/**
+ * Chooses at most `count` log indexes to show, in ascending order: the most important ones, and then those
+ * just before them.
+ */
 export function logColumns(
   beliefs: readonly Belief[],
   named: readonly number[],

@@ -42,7 +42,7 @@ export interface RaftTurn {
   readonly silentMs?: number | undefined
   /** The member may now serve reads at `index`. A leader names the peers that confirmed its leadership. */
   readonly read?: { readonly index: number; readonly confirmedBy?: readonly string[] | undefined } | undefined
-  /** The turns of a fruitless election that were left out before this one. */
+  /** The number of turns of an unsuccessful election that were left out of the record before this turn. */
   readonly omitted?: number | undefined
 }
 
@@ -111,13 +111,16 @@ export type LeaseStep =
   | { readonly step: 'applied' | 'refused'; readonly request: string }
   | { readonly step: 'working' | 'lost' | 'stopped' }
 
-/** Recorded for a process by whatever runs it. */
+/** A change of a process's status, recorded by whatever runs the process. */
 export interface ProcessStatusEvent {
   readonly type: 'status'
   readonly status: 'started' | 'killed' | 'exited' | 'paused' | 'resumed'
 }
 
-/** All the faults of machines, links, disks and clocks that a supervisor maintains from now on. */
+/**
+ * The complete list of the faults of machines, links, disks and clocks that are active in a supervisor from
+ * now on.
+ */
 export interface ActiveFaultsEvent {
   readonly type: 'faults'
   readonly active: readonly { readonly label: string; readonly targets: readonly string[] }[]
@@ -159,7 +162,7 @@ export interface LogLineEvent {
   readonly text: string
 }
 
-/** A fact that is already a sentence, such as a Kubernetes Event. */
+/** A fact that is already written as a sentence, such as a Kubernetes Event. */
 interface Note {
   readonly type: 'note'
   readonly text: string
@@ -189,9 +192,12 @@ export interface WriteRequest {
   readonly apiserver: string
   /** Such as `resourceVersion 41`. Absent if the request could not be decoded. */
   readonly preconditions?: readonly string[] | undefined
-  /** The leader's term that it carried, and the Lease's term when it was sent and when it was applied. */
+  /**
+   * The leader's term that the request carried, and the term in the Lease when the request was sent and when
+   * it was applied.
+   */
   readonly term?: Readonly<Record<'carried' | 'whenSent' | 'whenApplied', string>> | undefined
-  /** By kind, the revision up to which the sender's watch had delivered. */
+  /** For each kind, the revision up to which the sender's watch had delivered events. */
   readonly delivered: Readonly<Record<string, number>>
   /** The author's last reads that bypassed its cache. */
   readonly reads: readonly { readonly atMs: number; readonly text: string }[]

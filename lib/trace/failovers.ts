@@ -16,13 +16,13 @@ export interface TracedFailover extends TimeSpan {
   readonly from: string
   readonly to: string
   readonly term: number
-  /** Consecutive. The third is missing until a write or some work has been seen. */
+  /** Consecutive phases. The third is missing until a write or some work has been seen. */
   readonly phases: readonly (TimeSpan & { readonly name: string })[]
   /** The time of the fault. Without a known fault, that of the old leader's last sign of life. */
   readonly firstStepMs: number
 }
 
-/** How one process came to doubt its leader. */
+/** When one process last heard from its leader, and when it noticed that the leader was gone. */
 interface LeaderSuspicion {
   readonly from: string
   readonly contactMs: number
@@ -38,7 +38,10 @@ const retryMsMax = 1_000
 /** A shorter wait for a quorum counts as part of the election, unless a majority was not running. */
 const quorumLossMsMin = 1_000
 
-/** By the time of their election. The first election after a start is no failover. */
+/**
+ * The failovers in the order of their elections. The first election after a start does not count as a
+ * failover.
+ */
 export function failoversOf(trace: Trace): readonly TracedFailover[] {
   const causes = [
     ...faultsOf(trace),
@@ -103,13 +106,13 @@ function isStop(event: TraceEvent): boolean {
 /** A follower's record is enough, since the winner may run on another host. */
 function* storeElections(trace: Trace): Generator<Election> {
   const leaders = new Map<string, string | undefined>()
-  const doubts = new Map<string, LeaderSuspicion>()
+  const suspicions = new Map<string, LeaderSuspicion>()
   const decided = new Set<string>()
   for (const event of trace.events) {
     const { atMs, process } = event
     const isGone = event.type === 'status' && event.status !== 'paused' && event.status !== 'resumed'
     if (isGone || event.type === 'gap' || (event.type === 'raft' && event.reasons.includes('start')))
-      for (const known of [leaders, doubts]) known.delete(process)
+      for (const known of [leaders, suspicions]) known.delete(process)
     if (event.type === 'sample' && event.leader) {
       leaders.set(process, event.leader)
       decided.add(`${event.leader} ${event.term}`)
@@ -118,26 +121,26 @@ function* storeElections(trace: Trace): Generator<Election> {
     const { leader: to, term } = event.state
     const from = leaders.get(process)
     if (from !== undefined && from !== to)
-      doubts.set(process, { from, noticedMs: atMs, contactMs: atMs - (event.silentMs ?? 0) })
+      suspicions.set(process, { from, noticedMs: atMs, contactMs: atMs - (event.silentMs ?? 0) })
     leaders.set(process, to)
     if (to === undefined) continue
-    const own = doubts.get(process)
-    const doubt = own ?? [...doubts.values()].at(-1)
-    doubts.delete(process)
+    const own = suspicions.get(process)
+    const suspicion = own ?? [...suspicions.values()].at(-1)
+    suspicions.delete(process)
     if (decided.has(`${to} ${term}`)) continue
     decided.add(`${to} ${term}`)
-    // The winner need not be the first to notice. A doubt from before the winner's last contact with the
-    // old leader has another cause.
+    // The winner need not be the first member to notice the failure. Ignore a suspicion from before the
+    // winner's last contact with the old leader, because it has another cause.
     const noticedMs = Math.min(
-      doubt?.noticedMs ?? atMs,
-      ...[...doubts.values()]
+      suspicion?.noticedMs ?? atMs,
+      ...[...suspicions.values()]
         .filter((other) => own && other.noticedMs > own.contactMs)
         .map((other) => other.noticedMs),
     )
-    doubts.clear()
-    if (doubt)
+    suspicions.clear()
+    if (suspicion)
       yield {
-        ...doubt,
+        ...suspicion,
         noticedMs,
         subject: 'store',
         to,
@@ -186,7 +189,8 @@ function quorumReturn(
 type Absence = Pick<FaultSpan, 'targets' | 'startMs' | 'endMs'>
 
 /**
- * `events` are those of one member. A restarted member is back at its first turn, since a start takes time.
+ * The spans in which a member was stopped. `events` are those of that member. A restarted member counts as
+ * back only at its first turn, because a start takes time.
  */
 function stoppedSpans(events: readonly TraceEvent[]): readonly Absence[] {
   return events

@@ -2,9 +2,9 @@
  * Picks the lines of the pods' logs that are most likely to explain a verdict: each pod's first error after
  * the first fault, and some lines that are unlike any before that fault.
  *
- * A fault can cause hundreds of new kinds of line. They are ranked by their words, because a program that
- * does something unusual names it in many different messages. A word counts less if it was also used before
- * the fault, or if the other pods use it too.
+ * A fault can cause hundreds of new kinds of line. The lines are ranked by their words, because a program
+ * that does something unusual mentions it in many different messages. A word counts less if it was also used
+ * before the fault, or if the other pods use it too.
  */
 import { isDefined } from '../platform/narrowing.ts'
 import type { LogLineEvent, EventOrigin } from './events.ts'
@@ -23,9 +23,9 @@ export interface PodEvidence {
   readonly firstError: EvidenceLine | undefined
   /** The first line of each new kind, in order of time. */
   readonly novel: readonly EvidenceLine[]
-  /** The most telling of `novel`, without `firstError`. */
+  /** The most informative lines of `novel`, without `firstError`. */
   readonly chosen: readonly EvidenceLine[]
-  /** The word that best sets `novel` apart, if one stands out. */
+  /** The word that best distinguishes the lines of `novel` from the others, if one stands out. */
   readonly topic: string | undefined
 }
 
@@ -38,7 +38,10 @@ const weights = { error: 4, warning: 2, info: 1 }
 /** For a line that names no level. */
 const failureWords = /\b(error|fatal|panic|traceback)\b|\w(Error|Exception)\b/i
 
-/** Many programs warn at each start, so only a stack trace continues a warning. */
+/**
+ * Many programs log warnings at each start, so a line continues a warning only if it is part of a stack
+ * trace.
+ */
 const stackWords = /\w(Error|Exception)\b|^Caused by\b|^Traceback\b/
 
 /** Without a fault, every line is new. Pods without a new line or an error are left out. */
@@ -68,7 +71,7 @@ export function logEvidenceOf(trace: Trace): readonly PodEvidence[] {
     .map(({ words, ...own }) => {
       const values = new Map(
         Array.from(words, ([word, count]) => {
-          // A word that most lines have, such as their level, tells nothing.
+          // A word that occurs in most lines, such as their level, carries no information.
           if (2 * (kindCounts.get(word) ?? 0) > kinds.length) return [word, 0]
           const newShare = count / (count + (usualWords.get(word) ?? 0))
           return [word, (count * newShare ** 2) / (podCounts.get(word) ?? 1)]
@@ -83,13 +86,17 @@ export function logEvidenceOf(trace: Trace): readonly PodEvidence[] {
     .filter(isDefined)
 }
 
-/** Each choice halves the `values` of its words, so that one topic does not take every place. */
+/**
+ * Chooses the most informative lines. Each choice halves the `values` of the line's words, so that one topic
+ * does not take every place.
+ */
 function mostTelling(entries: readonly EvidenceLine[], values: Map<string, number>): readonly EvidenceLine[] {
   const left = new Map(entries.map((entry) => [entry, wordsOf(entry)]))
   for (let count = 0; count < chosenMax; count += 1) {
     const scored = [...left].map(([entry, words]) => {
       const own = words.map((word) => values.get(word) ?? 0).sort((a, b) => b - a)
-      // The best word decides, or the longest line would win.
+      // The line's best word counts most, and each further word half as much. With a plain sum, the longest
+      // line would win.
       const value = own.reduce((sum, each, rank) => sum + each / 2 ** rank, 1)
       return { entry, words, score: value * weights[entry.severity ?? 'info'] }
     })

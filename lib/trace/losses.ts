@@ -10,7 +10,7 @@ export interface Loss extends TimeSpan {
   readonly acknowledged: number
 }
 
-/** A period ends with a write that has survived, unless another loss follows within this time. */
+/** A period of losses ends at a write that has survived, unless another loss follows within this time. */
 const pauseMs = 1_000
 
 /** By client, and then by time. */

@@ -8,7 +8,10 @@ export type TracedChange = ObjectChangeEvent & EventOrigin
 
 const involvedMax = 12
 const fieldsPerSentence = 4
-/** A sentence names the most telling fields first. A field's rank is that of the first pattern it matches. */
+/**
+ * A sentence names the most informative fields first. A field's rank is that of the first pattern that it
+ * matches.
+ */
 const tellingPaths = [
   /deletionTimestamp|ownerReferences.*(kind|name)$|finalizers|^spec\.(replicas|nodeName)$/,
   /phase$|\[Ready\]\.status|conditions\.ready$/,
@@ -81,10 +84,10 @@ export function involvedObjects(
       )
       .map(([name]) => name)
   const near = neighbours(named)
-  // Unrelated pods share a node and an account.
+  // Do not follow references through a Node or a ServiceAccount, because unrelated pods share those.
   const far = neighbours(near.filter((object) => !/^(Node|ServiceAccount) /.test(object)))
   const all = [...new Set([...named, ...near, ...far])]
-  // A crowd of pods must not displace the only object of another kind.
+  // Keep the first object of each kind, so that many pods do not displace the only object of another kind.
   const firsts = all.filter(
     (one) => one === all.find((other) => splitObjectName(other).kind === splitObjectName(one).kind),
   )
@@ -131,7 +134,7 @@ export function explainChange(
   }
 }
 
-/** A sentence, and a second line with the most telling fields, such as `spec.replicas 3 → 1`. */
+/** A sentence, and a second line with the most informative fields, such as `spec.replicas 3 → 1`. */
 export function describeObjectChange(
   { process, verb, author, revision, fields }: TracedChange,
   remark: string = '',

@@ -5,7 +5,7 @@ import type { Sentence } from './raft-sentences.ts'
 import type { FaultSpan } from './trace.ts'
 import { counted } from './wording.ts'
 
-/** A process that prints a similar line more often than this is going about its usual work. */
+/** A line that a process prints more often than this, with small variations, is treated as routine. */
 const similarLinesMax = 3
 
 export function explainPod(pod: PodStatusEvent & EventOrigin, before: PodStatusEvent | undefined): Sentence {

@@ -35,7 +35,7 @@ type Explanation = Sentence & { readonly tellsCommit?: boolean }
 
 type Rule = (turn: Situation) => Explanation | undefined
 
-/** The most important thing that a turn can do comes first. */
+/** The rules for explaining a turn, with the most important first. */
 const rules: readonly Rule[] = [
   start,
   victory,
@@ -375,7 +375,10 @@ function exchange({ process, state, sent, received }: Situation): Sentence {
   )
 }
 
-/** A turn can also change the voters, so a majority of the earlier or the later ones is enough. */
+/**
+ * Describes which share of the voters `names` are. A turn can also change the voters, so a majority of either
+ * the earlier or the later voters is enough.
+ */
 function share(
   names: readonly string[],
   state: TracedMemberState,

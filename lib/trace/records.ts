@@ -40,7 +40,8 @@ export function readRecords(files: Files, directory: string): readonly TraceEven
   const gaps = lines
     .map(({ type, process, atMs: endMs }): TraceEvent | undefined => {
       if (type !== 'rotated' || events.some(({ atMs }) => atMs === endMs)) return undefined
-      // The supervisor records the status of a process, so a status does not show that the process recorded.
+      // Ignore status events. The supervisor records them, so they do not show that the process itself was
+      // recording.
       const last = events.findLast(
         (event) => event.atMs < endMs && event.process === process && event.type !== 'status',
       )
@@ -67,7 +68,7 @@ export async function preservingRecords<T>(
       const texts = new Set([...unlessMissing(() => files.readText(path).split('\n')), ...added])
       files.write(path, [...texts].slice(-preservedLinesMax).join('\n'))
     } catch (error) {
-      // A disk that cannot be written costs only the record, and the player marks the gap.
+      // If the disk cannot be written, only the record is lost, and the player marks the gap.
       if (!(error instanceof FilesError)) throw error
     }
   }
@@ -76,8 +77,9 @@ export async function preservingRecords<T>(
     const earlier = lines.filter(
       ({ atMs, type }) => atMs <= checkedMs && ['raft', 'lease', 'faults'].includes(type),
     )
-    // Each process keeps its last state, which names the leader that the next election replaces. Before that
-    // state, the copy begins like a rotated file, so that the loss of the check's own events is noticed.
+    // Keep the last state of each process, because it names the leader that the next election replaces. Put a
+    // `rotated` line before that state, as in a rotated file, so that a reader notices if the check's own
+    // events were discarded.
     const ends = [...new Set(earlier.map(({ process }) => process))].flatMap((process): readonly Line[] => {
       const [last, previous] = earlier.filter((line) => line.process === process).reverse()
       return last && previous ? [{ process, type: 'rotated', atMs: previous.atMs }, last] : []

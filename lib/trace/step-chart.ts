@@ -78,6 +78,6 @@ export interface StepChart extends Span {
 export interface ClientLane {
   readonly name: string
   readonly failures: readonly (Span & { readonly error: string })[]
-  /** When the writes were acknowledged that are lost. */
+  /** When each of the lost writes was acknowledged. */
   readonly lostMs: readonly number[]
 }

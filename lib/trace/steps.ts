@@ -27,7 +27,7 @@ export interface TraceStep extends Sentence {
   readonly finding?: number
 }
 
-/** The processes of a machine fail within this time of each other, which makes one step. */
+/** Processes of one machine that fail within this time of each other are shown as one step. */
 const togetherMs = 100
 /** On a busy machine, a supervisor may take this long to stop all processes and record their fault. */
 const injectionMsMax = 2_000
@@ -293,7 +293,10 @@ function sampleSteps(events: readonly TraceEvent[]): readonly TraceStep[] {
 }
 
 function leaseSteps(events: readonly TraceEvent[]): readonly TraceStep[] {
-  /** By Lease, until it is acquired. Every claimant knows of the same renewal. */
+  /**
+   * The step for each Lease's last renewal, kept until the Lease is acquired. Every claimant reports the same
+   * renewal.
+   */
   const renewals = new Map<string, TraceStep>()
   return events.flatMap((event): readonly TraceStep[] => {
     if (event.type !== 'lease') return []

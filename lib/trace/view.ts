@@ -129,13 +129,16 @@ export function laneLayoutOf(trace: Trace): LaneLayout {
   return { lanes, callLanes, height: height + groupGap }
 }
 
-/** Of the objects, those of the first finding get a lane. Without a finding, the first ones to change do. */
+/**
+ * The kind of each lane. Only the objects of the first finding get a lane, or without a finding, the first
+ * objects that change.
+ */
 function kindsOf({ events, findings: [finding] }: Trace): ReadonlyMap<string, Lane['kind']> {
   const kinds = new Map<string, Lane['kind']>()
   const objects = new Set(finding?.objects)
   for (const event of events) {
     const { type, process } = event
-    // Among objects, a process that has only ever started would be an empty lane.
+    // In a trace about objects, skip start events. A process that did nothing else would get an empty lane.
     if (objects.size > 0 && event.type === 'status' && event.status === 'started') continue
     if (type === 'raft' || type === 'sample') kinds.set(process, 'member')
     else if (type === 'lease') kinds.set(process, 'candidate')

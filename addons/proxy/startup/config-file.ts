@@ -1,7 +1,7 @@
 /**
- * Reads a KubeProxyConfiguration. kubeadm writes every field, most with a zero value that means "default".
- * Other values of unsupported fields are rejected, except for tuning that cannot change who reaches a
- * Service.
+ * Reads a KubeProxyConfiguration. kubeadm writes every field, most with a zero value that means "default". An
+ * unsupported field with any other value is rejected, unless it only tunes performance and cannot change who
+ * reaches a Service.
  */
 import { isObject } from '../../../lib/api/meta/json.ts'
 import { parseYaml } from '../../../lib/api/meta/yaml.ts'

@@ -1,4 +1,7 @@
-/** An entry in the list of active faults, and how a user's fault becomes one. Pure. */
+/**
+ * The type of an entry in the list of active faults, and the conversion of a user's fault into such an entry.
+ * Pure.
+ */
 import {
   type FaultEffect,
   faultKinds,
@@ -25,7 +28,7 @@ import { type Groups, parsePartition } from './partition.ts'
 /** The kinds that hit one whole target of a cluster: a process, machine, node, pod or volume. */
 export type TargetedKind = Exclude<KindOf<'real-pods'>, 'partition'>
 
-/** A fault whose targets have been parsed. Its three forms are all that a driver has to tell apart. */
+/** A fault whose targets have been parsed. A driver needs to distinguish only these three forms. */
 export type ParsedFault = (
   | (FaultEffect<TargetedKind> & { readonly target: FaultTarget })
   | { readonly kind: 'partition'; readonly groups: Groups; readonly number?: number }
@@ -54,8 +57,8 @@ export function isPowerLoss(kind: string): boolean {
 }
 
 /**
- * Such a fault leaves nothing to undo, so it ends as soon as it has taken effect. The command that kills a
- * pod has no duration, so the kubelet restarts the containers at once.
+ * Whether a fault leaves nothing to undo, and so ends as soon as it has taken effect. That includes a
+ * command's kill of a pod: the command has no duration, so the kubelet restarts the containers at once.
  */
 export function isInstant(fault: ParsedFault): boolean {
   return fault.kind === 'bit-flip' || (isKillOfPod(fault) && !fault.isScheduled)
@@ -75,8 +78,8 @@ export function processesUnder(layout: ProcessLayout, fault: ParsedFault): reado
 }
 
 /**
- * Turns a fault of a schedule into one of the list. It must name no role. @throws FaultRefused,
- * UnsupportedFault
+ * Converts a schedule's fault for the list of active faults. Its roles must have been resolved.
+ * @throws FaultRefused, UnsupportedFault
  */
 export function parseFault(layout: ProcessLayout, fault: UntimedFault): ParsedFault {
   const given = parseTarget(fault.target, layout)
@@ -90,7 +93,7 @@ export function parseFault(layout: ProcessLayout, fault: UntimedFault): ParsedFa
     return { kind: 'partition', groups: parsePartition(layout, [[given.name, ...others], ['rest']]) }
   }
   if (hitsWholeTarget(fault)) return { ...fault, target: faultTargetOf(layout, fault.kind, fault.target) }
-  // These topologies are those of the store.
+  // A bridge or ring is a partition of the store, so its target must be a member.
   const fits = ['bridge', 'ring'].includes(fault.kind) ? isMember(given.name) : given.kind === 'process'
   const scope = { members: layout.processes.filter(isMember), hosts: layout.processes }
   const impairment = fits && impairmentOf(fault, scope)
@@ -105,7 +108,11 @@ export function hitsWholeTarget(fault: UntimedFault): fault is UntimedFault & Fa
   return isTargetedKind(fault.kind) && takes(fault.kind, widened(parseTarget(fault.target)))
 }
 
-/** `kill n2` hits only the kubelet, and a process loses power with its machine. @throws FaultRefused */
+/**
+ * Resolves a name to the target that suits this kind of fault. For example, `kill n2` hits only the kubelet,
+ * whereas powering off a process hits its whole machine.
+ * @throws FaultRefused
+ */
 export function faultTargetOf(layout: ProcessLayout, kind: TargetedKind, name: string): FaultTarget {
   const verb = kind === 'power-off' ? 'power off' : kind
   const given = parseTarget(name, layout)

@@ -38,7 +38,7 @@ function setUp() {
   const { clock } = world.startProcess({ name: 'test', machine: world.machine('test') }).platform
   const healthy = wantedState(layout, [])
   const cluster = { apply: healthy, settle: healthy, broken: '', podUid: 'first' }
-  const struck: string[] = []
+  const injected: string[] = []
   const step = (name: string) => async (wanted: WantedState) => {
     Object.assign(cluster, { [name]: wanted })
     if (cluster.broken === name) throw new Error(`${name} is broken`)
@@ -50,12 +50,12 @@ function setUp() {
     prepare: step('prepare'),
     apply: step('apply'),
     applyOnce: async (begun) => {
-      struck.push(...begun.map(({ kind }) => kind))
+      injected.push(...begun.map(({ kind }) => kind))
       return new Map()
     },
     settle: step('settle'),
   })
-  return { world, cluster, faults, healthy, struck, scheduled: scheduledIn(faults) }
+  return { world, cluster, faults, healthy, injected, scheduled: scheduledIn(faults) }
 }
 
 t.test('a change that fails at any step is undone, and the advice ends every fault', async (t) => {
@@ -105,7 +105,7 @@ t.test('a successor completes a power cut, once', async (t) => {
   await applyAction(first.faults, 'power-cut', ['n1'])
   await successor.faults.sync(first.faults.list())
   await successor.faults.sync()
-  t.same(successor.struck, ['power-cut'])
+  t.same(successor.injected, ['power-cut'])
 })
 
 t.test('a successor adopts a partition with its number', async (t) => {

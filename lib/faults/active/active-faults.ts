@@ -1,6 +1,7 @@
 /**
- * The one list of a cluster's active faults. After each change, a driver brings the cluster to the state that
- * follows from the whole list. A fault ends when it is selected, when it expires, or with its target.
+ * The single list of a cluster's active faults. After each change, a driver brings the cluster to the state
+ * that follows from the whole list. A fault ends when a caller ends it, when it expires, or when its target
+ * is gone.
  */
 import { deepEqual } from '../../api/meta/json.ts'
 import { assert, codeOf, messageOf } from '../../platform/assert.ts'
@@ -20,12 +21,12 @@ import {
 import { type FaultTarget, isMember, isUnknown, type ProcessLayout } from './fault-target.ts'
 import { type WantedState, wantedState } from './wanted-state.ts'
 
-/** What a new fault was seen to do. */
+/** The observed effect of a new fault. */
 export interface InjectionOutcome {
   readonly evidence?: string | undefined
 }
 
-/** By the id of a new fault. One that has nothing to report is absent. */
+/** The outcome of each new fault, by its id. A fault with nothing to report has no entry. */
 export type Outcomes = ReadonlyMap<number, InjectionOutcome | 'hit nothing'>
 
 export type WatchedFault = Exclude<ActiveFault, { kind: 'impairment' }>
@@ -33,21 +34,26 @@ export type WatchedFault = Exclude<ActiveFault, { kind: 'impairment' }>
 /** A change calls `prepare`, `apply`, `applyOnce` and `settle` in this order. Changes never overlap. */
 export interface FaultDriver {
   layout(): ProcessLayout
-  /** The `uid` of the present pod or claim of that name, if there is one. */
+  /** The `uid` of the pod or claim that currently has this name, if there is one. */
   identify?(target: FaultTarget): Promise<string | undefined>
-  /** Completes a fault, and changes nothing. @throws FaultRefused, UnsupportedFault */
+  /**
+   * Checks a new fault and fills in its details, without changing the cluster.
+   * @throws FaultRefused, UnsupportedFault
+   */
   admit?(fault: ParsedFault): Promise<ParsedFault>
   /** Does the slow work that the cluster cannot notice, so that `apply` is quick. */
   prepare?(wanted: WantedState): Promise<void>
   /** Stops everything that must not run, all at once, and then sets the links and disks. Idempotent. */
   apply(wanted: WantedState): Promise<void>
-  /** Applies the effects of new faults that cannot be kept up or repeated, such as flipping a bit. */
+  /** Applies the one-time effects of new faults, such as flipping a bit, which must not be repeated. */
   applyOnce?(begun: readonly TargetedFault[]): Promise<Outcomes>
-  /** Kills what has lost power, and lets everything run that has no fault. Idempotent. */
+  /**
+   * Kills the processes that have lost power, and starts or resumes everything that has no fault. Idempotent.
+   */
   settle?(wanted: WantedState): Promise<void>
   /** Begins to watch a scheduled fault that has just taken effect. Impairments have `takeHits` instead. */
   watch?(fault: WatchedFault): FaultWatch
-  /** Whether the pod, the containers or the run of a process that the fault hit has ended. */
+  /** Whether the fault's target is gone: the pod, the containers or the process run that it hit has ended. */
   isGone?(target: FaultTarget, fault: ActiveFault): boolean
   /** The number of frames, syncs and timers that an impairment affected. Called once, after its end. */
   takeHits?(id: number): number
@@ -71,7 +77,9 @@ export class ActiveFaults {
   readonly #clock: Clock
   readonly #driver: FaultDriver
   #active: readonly ActiveFault[] = []
-  /** Faults that have ended, until `endByIds` reports them. A schedule may ask for its own much later. */
+  /**
+   * Faults that have ended, kept until `endByIds` reports them. A schedule may ask for its fault much later.
+   */
   #ended: readonly (Omit<FaultChange, 'agoMs'> & { readonly endMs: number })[] = []
   readonly #watches = new Map<number, FaultWatch>()
   readonly #expiries = new Map<number, Timer>()
@@ -97,8 +105,9 @@ export class ActiveFaults {
   }
 
   /**
-   * Begins the faults at one instant. If one is refused or fails, none stays.
-   * @returns for each, undefined if it changed nothing @throws FaultRefused, UnsupportedFault
+   * Begins the faults at the same instant. If one is refused or fails, none of them stays active.
+   * @returns the change for each fault, or undefined for a fault that changed nothing
+   * @throws FaultRefused, UnsupportedFault
    */
   async begin(requests: readonly ParsedFault[]): Promise<readonly (FaultChange | undefined)[]> {
     const identified = await Promise.all(requests.map((fault) => this.#identified(fault)))
@@ -146,7 +155,10 @@ export class ActiveFaults {
     return own.map(({ endMs, ...rest }) => ({ ...rest, agoMs: this.#clock.monotonicMs() - endMs }))
   }
 
-  /** Follows changes of the cluster, such as a pod's new address. `adopted` are a predecessor's faults. */
+  /**
+   * Applies the active faults again, to follow changes of the cluster such as a pod's new address. `adopted`
+   * are the faults of a previous supervisor.
+   */
   sync(adopted: readonly ActiveFault[] = []): Promise<void> {
     return this.#inTurn(async () => {
       this.#active = [...this.#active, ...adopted]
@@ -195,7 +207,7 @@ export class ActiveFaults {
     }
   }
 
-  /** Undefined if a command repeats a fault, or if a scheduled fault has nothing to act on. */
+  /** Undefined if a command repeats a fault that is already active, or if the fault has nothing to act on. */
   async #admit(
     fault: ParsedFault,
     batch: readonly (ActiveFault | undefined)[],
@@ -218,7 +230,10 @@ export class ActiveFaults {
     }
   }
 
-  /** @throws FaultRefused if the command needs its target to run, and another fault has taken that down */
+  /**
+   * Whether the fault is already in effect.
+   * @throws FaultRefused for a pause of a node or machine that has no power
+   */
   #isRepeated(fault: ParsedFault, others: readonly ActiveFault[]): boolean {
     if (!('target' in fault)) return false
     const { kind, target } = fault
@@ -230,7 +245,9 @@ export class ActiveFaults {
     return others.some((one) => one.kind === kind && deepEqual(targetsIn(one), [target]))
   }
 
-  /** Whether the fault kills a pod that an earlier kill still keeps down. The pod then stays down longer. */
+  /**
+   * Whether the fault kills a pod that is still down from an earlier kill. The pod then stays down longer.
+   */
   #prolongs(fault: ActiveFault): boolean {
     const isEarlierKill = (one: ActiveFault): boolean =>
       this.#watches.has(one.id) && isKillOfPod(one) && deepEqual(targetsIn(one), targetsIn(fault))
@@ -293,7 +310,8 @@ export class ActiveFaults {
       return await this.#reconcile(begun)
     } catch (error) {
       this.#active = former
-      // Processes must run again even if the network cannot be set. The caller gets the first error.
+      // Run `settle` even if `apply` fails again, because processes must resume even if the network cannot be
+      // restored. The caller gets the first error.
       await Promise.allSettled([this.#driver.apply(this.wanted())])
       await Promise.allSettled([this.#driver.settle?.(this.wanted())])
       throw error
@@ -326,7 +344,8 @@ export class ActiveFaults {
     const impairments = this.impairments()
     for (const [id, timer] of this.#expiries)
       if (!impairments.some((one) => one.id === id) && this.#expiries.delete(id)) timer.cancel()
-    // An expired impairment that the driver cannot end stays in `status`, and `heal` shows the error.
+    // If the driver cannot end an expired impairment, the impairment stays in `status`, and `heal` shows the
+    // error.
     const expire = (id: number) => {
       void Promise.allSettled([this.end((one) => one.id === id)])
     }

@@ -1,5 +1,5 @@
 /**
- * The edge between the list of active faults and the commands. Commands name targets and not ids, and they
+ * Translates between the commands and the list of active faults. Commands name targets and not ids, and they
  * keep their released spellings: `skedia cut` and its row in `status` stand for the kind `isolate`.
  */
 import { isDefined } from '../../platform/narrowing.ts'
@@ -20,7 +20,7 @@ import {
 import { type GroupNames, parsePartition } from './partition.ts'
 
 interface ActionResult {
-  /** What the action was applied to, which for `start m2` can be its machine. */
+  /** The target that the action was applied to. For `start m2`, that can be the machine of m2. */
   readonly name: string
   readonly kind: FaultTarget['kind']
   readonly changed: boolean
@@ -93,13 +93,15 @@ function faultsEndedBy(
   const named = candidates.filter((fault) =>
     [remedyTargetOf(fault), ...targetsIn(fault).map(({ name }) => name)].includes(target.name),
   )
-  // 2. Those that hit the target's processes under another name. A process cannot recover without its
-  // machine, so `start m2` powers n2 on. Only `heal` also looks inwards: `heal n2` ends a fault of m2's disk.
+  // 2. The faults that hit the target's processes under another name. A process cannot recover without its
+  //    machine, so `start m2` powers n2 on. Only `heal` also ends the faults of a target's parts: `heal n2`
+  //    ends a fault of m2's disk.
   const own = processesOf(layout, target)
   const overlapping = candidates
     .filter((fault) => action === 'heal' || !isOfProcess(fault))
     .filter((fault) => processesUnder(layout, fault).some((name) => own.includes(name)))
-  // 3. A machine recovers with its processes. Power brings back all of them, and a thaw the paused ones.
+  // 3. The faults of a recovering machine's processes. Restoring its power starts all of them, and resuming
+  //    it resumes the paused ones.
   const outer = [...named, ...overlapping]
   const inner = active
     .filter((fault) => isOfProcess(fault) && canEnd.start(fault))
@@ -111,7 +113,10 @@ function faultsEndedBy(
   return active.filter((fault) => outer.includes(fault) || inner.includes(fault))
 }
 
-/** `status` shows such a fault in the row of its process, or among the impairments. */
+/**
+ * Whether `status` shows the fault in the row of its process or among the impairments, and not in a row of
+ * its own.
+ */
 export function isOfProcess(fault: ActiveFault): boolean {
   return fault.kind === 'impairment' || (fault.kind !== 'partition' && fault.target.kind === 'process')
 }

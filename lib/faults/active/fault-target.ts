@@ -1,4 +1,4 @@
-/** What a fault can hit, and the one parser of its name. Pure. */
+/** The targets that a fault can hit, and the only parser of their names. Pure. */
 import { FaultRefused } from '../refusal.ts'
 
 /** `name` is the spelling that commands take and print. */
@@ -8,10 +8,13 @@ export type FaultTarget = { readonly name: string } & (
   | { readonly kind: 'machine' | 'node'; readonly node: string }
   /**
    * `uid` is the UID of the pod, or the name of the claim's PersistentVolume. An earlier or later object of
-   * the same name has another, and so does not share the fault.
+   * the same name has another `uid`, and so is not affected by the fault.
    */
   | { readonly kind: 'pod' | 'volume'; readonly uid?: string | undefined }
-  /** `rest` and `api` occur in the groups of a partition, which `heal` takes by a name of its own. */
+  /**
+   * `rest` and `api` occur only in the groups of a partition. `partition` is the name by which `heal` refers
+   * to a partition, such as `partition/1`.
+   */
   | { readonly kind: 'rest' | 'api' | 'partition' }
 )
 
@@ -51,12 +54,17 @@ export function isOnNode(process: string): boolean {
   return isOfKind(process, 'kubelet', 'proxy')
 }
 
-/** Spells out a kubelet, whose name alone could be read as that of its node or machine. */
+/**
+ * Describes a process. A kubelet is called a kubelet, because its name alone could also mean its node or
+ * machine.
+ */
 export function describeProcess(name: string): string {
   return processKindOf(name) === 'kubelet' ? `the kubelet of ${name}` : name
 }
 
-/** `n2` is a machine if the layout has one of that name, and otherwise the kubelet. It need not exist. */
+/**
+ * `n2` is a machine if the layout has one of that name, and otherwise the kubelet. The target need not exist.
+ */
 export function parseTarget(name: string, layout?: ProcessLayout): FaultTarget {
   if (layout?.machines.some((one) => one.name === name)) return { kind: 'machine', name, node: name }
   if (layout?.processes.includes(name)) return { kind: 'process', name }
@@ -69,7 +77,10 @@ export function parseTarget(name: string, layout?: ProcessLayout): FaultTarget {
   return { kind: name === 'rest' || name === 'api' ? name : 'process', name }
 }
 
-/** Where a fault cannot mean a single process, the name of a kubelet stands for its node. */
+/**
+ * Turns a kubelet into its node, for the faults that cannot apply to a single process. Other targets are
+ * unchanged.
+ */
 export function widened(target: FaultTarget): FaultTarget {
   const { kind, name } = target
   return kind === 'process' && processKindOf(name) === 'kubelet' ? { kind: 'node', name, node: name } : target
@@ -85,7 +96,7 @@ export function targetUidOf(target: FaultTarget): string | undefined {
   return 'uid' in target ? target.uid : undefined
 }
 
-/** Whether it is a process, node or machine that the cluster does not have. */
+/** Whether the target is a process, node or machine that the cluster does not have. */
 export function isUnknown(layout: ProcessLayout, target: FaultTarget): boolean {
   return (target.kind === 'process' || 'node' in target) && processesOf(layout, target).length === 0
 }

@@ -1,4 +1,4 @@
-/** Lets a schedule begin and end its faults in a list, which may be that of another process. */
+/** Lets a schedule begin and end its faults in a list of active faults, which may be in another process. */
 import type { Clock } from '../../platform/clock.ts'
 import type { UntimedFault } from '../fault.ts'
 import { describeHits } from '../impairments/impairment.ts'
@@ -8,7 +8,10 @@ import { parseFault } from './active-fault.ts'
 import type { ActiveFaults, FaultChange } from './active-faults.ts'
 
 export interface ScheduledFaults {
-  /** Begins faults that name no roles, at one instant. The result is empty for one that hit nothing. */
+  /**
+   * Begins faults at the same instant. Their roles must have been resolved. The result is undefined or null
+   * for a fault that hit nothing.
+   */
   begin(faults: readonly UntimedFault[]): Promise<readonly (FaultChange | undefined | null)[]>
   end(ids: readonly number[]): Promise<readonly FaultChange[]>
 }

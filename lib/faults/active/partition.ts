@@ -59,8 +59,8 @@ export function parsePartition(layout: ProcessLayout, names: GroupNames): Groups
 
 export function sidesOf(layout: ProcessLayout, groups: Groups): Sides {
   const processes = Object.fromEntries(layout.processes.map((name) => [name, sideOf(layout, groups, name)]))
-  // The load balancer goes with the quorum. Otherwise the pods of a minority of machines would reach the
-  // majority through it.
+  // The load balancer is on the side that has the quorum. Otherwise the pods on a minority of machines would
+  // reach the majority through it.
   const members = layout.processes.filter(isMember).map((name) => processes[name])
   if (groups.flat().some(({ kind }) => kind === 'machine'))
     processes['supervisor'] ??= members.find(

@@ -24,8 +24,9 @@ import { type FaultTarget, type ProcessLayout, targetUidOf } from './fault-targe
 const lookupTimeoutMs = 1_000
 
 /**
- * The `uid` of a pod or claim. A node may still have a former pod or volume of that name, so the API decides.
- * While the API is down, `guess` decides. Its default returns the name, which a simulated kubelet accepts.
+ * The `uid` of a pod or claim. A node may still have an earlier pod or volume of that name, so this asks the
+ * API. While the API is down, it asks `guess` instead. The default guess is the name itself, which a
+ * simulated kubelet accepts.
  */
 export async function lookUpUid(
   clock: Clock,
@@ -74,7 +75,7 @@ export async function applyOnceToSimulatedPods(
 export interface ProcessObserver {
   isPodRunning(uid: string): Promise<boolean>
   stateOf(process: string): 'running' | 'paused' | 'down'
-  /** Whether the links that the wanted state takes from this process are cut. */
+  /** Whether the links of this process that the wanted state cuts are in fact cut. */
   hasCutLinks(process: string): Promise<boolean>
 }
 

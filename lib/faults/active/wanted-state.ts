@@ -10,8 +10,8 @@ import { type FaultTarget, isMember, type ProcessLayout, processesOf, targetUidO
 import { linksAcross, type Sides, sidesOf } from './partition.ts'
 
 /**
- * If faults stop a process in several ways, the last of these wins. Unlike a `killed` process, one that is
- * `off` closes no socket.
+ * If faults stop a process in several ways, the state that comes last in this list wins. Unlike a `killed`
+ * process, one that is `off` closes no socket.
  */
 const stops = ['paused', 'killed', 'off'] as const
 
@@ -26,7 +26,7 @@ export interface WantedState {
   readonly heldPods: Set<string>
   /** The nodes that have lost their containers and memory. */
   readonly nodesOff: Set<string>
-  /** The links between processes that carry nothing, apart from those of `impairments`. */
+  /** The links between processes that are cut, in addition to those that `impairments` cut. */
   readonly cutLinks: NetworkLink[]
   readonly impairments: ActiveImpairment[]
   readonly network: WantedNetwork
@@ -55,7 +55,7 @@ export function namesPods({ podLinks, partitions }: WantedNetwork): boolean {
   return [podLinks, ...partitions.map(({ pods }) => pods)].some((byUid) => Object.keys(byUid).length > 0)
 }
 
-/** By the name of a node or the UID of a pod. A link that is silent loses 100 %. */
+/** The loss and delay of each link, by the name of a node or the UID of a pod. A silent link drops 100 %. */
 type DegradedLinks = Record<string, { readonly dropPercent: number; readonly delayMs: number }>
 
 export function wantedState(layout: ProcessLayout, faults: readonly ActiveFault[]): WantedState {

@@ -23,7 +23,10 @@ export interface FaultPortRequest {
   /** By name, the `host:port` of each process that the receiver dials. */
   readonly peers: Readonly<Record<string, string>>
   readonly impairments: readonly ActiveImpairment[]
-  /** The receiver's machine is cut off, so the receiver must not serve even clients without a fault port. */
+  /**
+   * The receiving process's machine is cut off, so the process must not serve any client, even one without a
+   * fault port.
+   */
   readonly isIsolated?: boolean
   /** As for `POST /cut`, until the next request. */
   readonly isolation?: Isolation
@@ -92,7 +95,8 @@ export class FaultPort<P extends Pick<Platform, 'clock' | 'disk' | 'network'> = 
     if (!Array.isArray(given)) throw new Error('an impair request needs {peers, impairments}')
     const hits: Hits = Object.fromEntries(this.#impairments.map(({ id, hits }) => [id, hits]))
     const member = this.#member
-    // Only a member's port is documented for callers other than the supervisor.
+    // Validate only for a member, because only a member's port is documented for callers other than the
+    // supervisor.
     const parse = (each: unknown) =>
       member ? parseImpairment(each, [...peers.keys()]) : trusted<ActiveImpairment>(each)
     this.#impairments = given
@@ -126,7 +130,8 @@ export class FaultPort<P extends Pick<Platform, 'clock' | 'disk' | 'network'> = 
   #isOn(impairment: Impairment, remote: string, direction: LinkDirection): boolean {
     if (!('links' in impairment)) return false
     const isRemote = (name: string): boolean => this.#peers.get(name) === remote
-    // Raft sends only on connections that it dialled, so both directions of those belong to one link.
+    // A Raft member sends only on connections that it dialled, so both directions of such a connection belong
+    // to the link from that member.
     return impairment.links.some(([from, to]) =>
       this.#member ? from === this.#member && isRemote(to) : isRemote(direction === 'in' ? from : to),
     )
@@ -169,7 +174,10 @@ export class FaultPort<P extends Pick<Platform, 'clock' | 'disk' | 'network'> = 
     }
   }
 
-  /** A simulation can skip idle time only if heartbeats stay on their own clock. */
+  /**
+   * Skews each of the clock's purposes separately. A simulation can skip idle time only if heartbeats stay on
+   * their own clock.
+   */
   #skewedWithPurposes(clock: Clock): Clock {
     if (clock.purposes === undefined) return this.#skewed(clock)
     const { exact, polling, liveness } = clock.purposes
@@ -194,7 +202,7 @@ export class FaultPort<P extends Pick<Platform, 'clock' | 'disk' | 'network'> = 
       slowdown: () => clock.slowdown(),
       setTimer: (delayMs, callback) => {
         // A member rarely reads the wall clock, so its timers count as evidence that it ran with a skewed
-        // one.
+        // clock.
         this.#applyHits(isSkewed)
         return clock.setTimer(delayMs / drift.rate, callback)
       },

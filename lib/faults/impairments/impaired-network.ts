@@ -1,8 +1,9 @@
 /**
  * The network of a process whose links can be cut in either direction, or delayed. As behind a firewall's
- * DROP rule, a cut refuses and closes nothing, and dials time out. Requests wait until the link heals. Only
- * TLS handshakes, the abort of an HTTP request, and connections that were upgraded earlier still get through.
- * A response or byte stream fails after 45 s, as it would without the kernel's answers to its keepalives.
+ * DROP rule, a cut neither refuses nor closes connections, and new dials time out. Requests wait until the
+ * link heals. Only TLS handshakes, the abort of an HTTP request, and connections that were upgraded earlier
+ * still get through. A response or byte stream fails after 45 s, as it would without the kernel's answers to
+ * its keepalives.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, DeadlineExceeded, withDeadline } from '../../platform/clock.ts'

@@ -32,7 +32,7 @@ const dayMs = 86_400_000
 
 type Field = readonly [name: string, min: number, max: number]
 
-/** For each kind, what its hits count, and its numeric field. */
+/** For each kind of impairment: what its hits count, and the name of its numeric field. */
 export const impairmentKinds: Readonly<Record<Impairment['kind'], readonly [hits: string, field?: Field]>> = {
   cut: ['frames lost'],
   delay: ['frames delayed', ['delayMs', 1, delayMsMax]],
@@ -103,7 +103,10 @@ export function parseImpairment(
   return trusted<Impairment>({ kind, ...scope, ...(field && { [field[0]]: number(...field) }), forMs })
 }
 
-/** Whom each tier dials. Members serve each other and the apiservers, which serve all other processes. */
+/**
+ * The tier that each tier connects to. Members serve each other and the apiservers, and the apiservers serve
+ * all other processes.
+ */
 const dialedTiers = { member: 'member', apiserver: 'member', client: 'apiserver' } as const
 
 function tierOf(name: string): keyof typeof dialedTiers {
@@ -127,7 +130,7 @@ function actorOf([from, to]: NetworkLink): string {
   return dials(from, to) ? from : to
 }
 
-/** What `actor` applies of an impairment. */
+/** The part of an impairment that `actor` applies. */
 export function shareOf(impairment: ActiveImpairment, actor: string): ActiveImpairment {
   if (!('links' in impairment)) return impairment
   return { ...impairment, links: impairment.links.filter((link) => actorOf(link) === actor) }
@@ -142,7 +145,7 @@ export function namesIn(impairment: Impairment): readonly string[] {
   return 'links' in impairment ? [...new Set(impairment.links.flat())] : [impairment.member]
 }
 
-/** Injects an impairment into a list of faults, which may be that of another process. */
+/** Injects an impairment into a list of active faults, which may be in another process. */
 export async function impairThrough(
   list: {
     impair(impairment: Impairment): Promise<ActiveImpairment>

@@ -28,7 +28,7 @@ export class LinkGate {
 
   /** Releases the held events of the links that are no longer cut, in order. */
   set(isCut: (remote: Remote, direction: LinkDirection) => boolean): void {
-    // `#isCut` changes last, so that what a released event causes cannot overtake an event that is still
+    // Update `#isCut` last, so that an event caused by a released event cannot overtake one that is still
     // held.
     for (const held of this.#held) {
       if (isCut(held.remote, held.direction)) continue
@@ -39,7 +39,10 @@ export class LinkGate {
     for (const listener of this.#listeners) listener()
   }
 
-  /** Calls `giveUp` once either direction has been cut for `silenceMsMax`. Returns the cancellation. */
+  /**
+   * Calls `giveUp` once either direction has been cut for `silenceMsMax`. Returns a function that cancels the
+   * wait.
+   */
   onSilence(remote: Remote, giveUp: () => void): () => void {
     let timer: Timer | undefined
     const listener = (): void => {

@@ -1,6 +1,7 @@
 /**
- * Sends each process its whole share of the wanted state, through its fault port. A share is resent while it
- * is not empty, because a restart loses it, and until it is acknowledged, because the process may be paused.
+ * Sends each process its *share* of the wanted state, the impairments that it must apply itself, through its
+ * fault port. A share that is not empty is resent regularly, because the process loses it when it restarts.
+ * Any share is resent until it is acknowledged, because the process may be paused.
  */
 import { deepEqual } from '../../api/meta/json.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'

@@ -48,7 +48,7 @@ export class ProgressProbe {
   readonly #tasks = new TaskGroup(() => {})
   readonly #clients = new Map<number, ProbeClient>()
   readonly #core: string
-  /** The `sinceMs` of the latest `awaitProgress`, and a promise that the next call of it resolves. */
+  /** The `sinceMs` of the latest call of `awaitProgress`, and a promise that its next call resolves. */
   #demand = { sinceMs: 0, next: deferred() }
   #hasBound = false
   #lostWrites = 0
@@ -181,7 +181,8 @@ export class ProgressProbe {
     })
     this.#repeat('watch', async (done) => {
       const from = { namespace: this.namespace, name, resourceVersion }
-      // If this watch ends without an event, its version may have expired, so the next watch has none.
+      // If this watch ends without an event, its resourceVersion may have expired, so the next watch starts
+      // without one.
       resourceVersion = undefined
       const onObject = ({ metadata, data }: ConfigMap): void => {
         resourceVersion = metadata?.resourceVersion

@@ -20,7 +20,10 @@ const recordsMax = 10_000
 /** Keeps the probe from overloading the server whose recovery it measures. */
 export interface ProbeLimits {
   readonly inFlightMax: number
-  /** After this many writes without any acknowledgement, the interval doubles with each further write. */
+  /**
+   * After this many writes without any acknowledgement, the interval between writes doubles with each further
+   * write.
+   */
   readonly backoffAfter: number
 }
 

@@ -106,7 +106,10 @@ function hideOverprinted(chart: Element | null): void {
     else text.style.display = 'none'
 }
 
-/** An object's namespace is left out. A name that is too long loses its middle. */
+/**
+ * The label of a lane. An object's namespace is left out, and a name that is too long is shortened in the
+ * middle.
+ */
 function labelOf({ name, kind }: Pick<Lane, 'name' | 'kind'>, lengthMax = Infinity): string {
   const text = kind === 'object' ? name.replace(/ .*\//, ' ') : name
   const half = Math.floor((lengthMax - 1) / 2)

@@ -1,4 +1,7 @@
-/** Beside the verdict: the first error of each pod after the fault, and its lines of a new kind. */
+/**
+ * Shows beside the verdict each pod's first error after the fault, and the log lines that are unlike any
+ * before it.
+ */
 import type { VNode } from 'preact'
 import { useMemo } from 'preact/hooks'
 import { type EvidenceLine, logEvidenceOf } from '../log-evidence.ts'

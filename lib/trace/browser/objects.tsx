@@ -1,4 +1,4 @@
-/** The write of one step with what its author knew, and the objects involved as they were stored then. */
+/** Shows the write of one step, what its author knew, and the objects involved as they were stored then. */
 import type { VNode } from 'preact'
 import { isDefined } from '../../platform/narrowing.ts'
 import type { WriteRequest } from '../events.ts'

@@ -27,7 +27,7 @@ export interface Scene {
   readonly diverged: ReadonlySet<number>
   readonly changes: readonly TracedChange[]
   readonly layout: LaneLayout
-  /** The period about which the trace knows anything. */
+  /** The period that the trace covers. */
   readonly known: TimeSpan
 }
 
@@ -36,7 +36,10 @@ export interface PlayerState extends Scene {
   readonly steps: readonly TraceStep[]
   /** Undefined while the player follows the present, or shows the whole of a run without a violation. */
   readonly step: TraceStep | undefined
-  /** The position of `step` in `steps`, or half a place after the last step before it. */
+  /**
+   * The position of `step` in `steps`. If `steps` lacks it, this is halfway between the positions of its
+   * neighbours.
+   */
   readonly index: number
   readonly view: TimeSpan
   /** Whether the user has neither selected a step nor moved the view. */

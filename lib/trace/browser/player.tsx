@@ -157,7 +157,8 @@ function Steps({ player }: Props): VNode {
     ? allSteps.filter(({ text }) => text.toLowerCase().includes(query.toLowerCase()))
     : undefined
   const shown = matches?.slice(0, 2 * listedMax) ?? steps.slice(first, index + listedMax)
-  // The causes of a lost write follow it, and those of any other violation precede it.
+  // The steps that cause a lost write come after that write, whereas the causes of any other violation come
+  // before it.
   const lead = player.lost.size > 0 ? 0.2 : 0.7
   useLayoutEffect(() => {
     const row = !matches && list.current?.children[index - first]

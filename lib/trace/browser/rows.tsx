@@ -87,7 +87,10 @@ function packed(name: string, bars: readonly RowBar[], scale: TimeScale): readon
   return rows
 }
 
-/** The name of a row says what its bars are. Faults that overlap in it share a bar. */
+/**
+ * Puts the faults of each kind in one row, which is named after the kind. Faults that overlap in a row share
+ * a bar.
+ */
 function byKind(faults: readonly (FaultSpan & TimeSpan)[], scale: TimeScale): readonly BarRow[] {
   const kindOf = ({ kind, label }: FaultSpan): string => kind ?? label
   return [...new Set(faults.map(kindOf))].map((name) => {
@@ -118,7 +121,10 @@ function barOf(faults: readonly (FaultSpan & TimeSpan)[], shortest: string): Row
   }
 }
 
-/** A label that does not fit into its bar stands to the right of it, or at the chart's edge to the left. */
+/**
+ * A label that does not fit into its bar is placed to the right of the bar, or to its left if the chart ends
+ * there.
+ */
 function withLabel(bar: RowBar, scale: TimeScale) {
   const { x, width } = extentOf(scale, bar.span)
   const length = (bar.labels.at(-1)?.length ?? 0) * characterWidth

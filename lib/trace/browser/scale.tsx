@@ -38,7 +38,7 @@ export function extentOf(
   return { x, width: Math.max(1.5, Math.min(scale.width, scale.x(endMs)) - x) }
 }
 
-/** Shows the first of `labels` that fits, and the very first on hover. */
+/** Shows the first of `labels` that fits. The tooltip always shows the first label. */
 export function Bar(props: {
   readonly scale: TimeScale
   readonly span: TimeSpan
@@ -46,7 +46,7 @@ export function Bar(props: {
   readonly height: number
   readonly class: string
   readonly labels: readonly string[]
-  /** The x of whatever the label must not lie under, in ascending order. */
+  /** The x positions that the label must not cover, in ascending order. */
   readonly obstacles?: readonly number[]
   /** Where the last of `labels` begins if none fits into the bar. */
   readonly besideX?: number | undefined

@@ -13,7 +13,7 @@ const plotWidth = 1000
 const axisHeight = 22
 const podHeight = 58
 const clientHeight = 22
-/** The chart begins a little before its step, to show the state that the step met. */
+/** The chart begins a little before its step, to show the state at the start of the step. */
 const leadShare = 0.05
 const tickCountMax = 12
 const tickStepsMs = [500, 1_000, 2_000, 5_000, 10_000, 30_000, 60_000, 300_000]
