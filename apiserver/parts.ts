@@ -41,7 +41,7 @@ export interface Parts {
   /** The client for admission and conversion webhooks. */
   readonly webhooks: WebhookClient
   /** The client that the `proxy` subresource uses to reach pods. */
-  readonly plain: HttpClient
+  readonly proxyClient: HttpClient
   readonly aggregator: Aggregator
   readonly tokens: ServiceAccountTokens
   readonly authentication: AuthenticatorParts

@@ -241,7 +241,7 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
     ...sources,
     registry,
     kubelets: dial(config.kubeletClientTls),
-    plain: dial({ isUnverified: true }),
+    proxyClient: dial({ isUnverified: true }),
     webhooks,
     aggregator: new Aggregator({ ...sources, platform, registry, resolve, proxyTls: config.proxyClientTls }),
     tokens,
@@ -334,7 +334,7 @@ function componentOf(parts: Parts, listeners: readonly Listener[], auditor: Audi
     await Promise.all(listeners.map((listener) => listener.close()))
     await auditor?.close()
     parts.kubelets.close()
-    parts.plain.close()
+    parts.proxyClient.close()
     parts.webhooks.close()
     parts.aggregator.close()
   }

@@ -32,7 +32,7 @@ export function startSideServer(platform: Platform, config: ApiserverConfig): Si
     close: async () => {
       await tasks.close()
       parts.kubelets.close()
-      parts.plain.close()
+      parts.proxyClient.close()
       parts.webhooks.close()
       parts.aggregator.close()
     },

@@ -1,7 +1,7 @@
 /**
  * A log's lineage records which leader wrote each part of it, and outlives the log's compaction.
  *
- * Raft assumes that a member never forgets what it has synced. One that is put back from an older copy can
+ * Raft assumes that a member never forgets what it has synced. One that is reverted to an older copy can
  * elect a leader that lacks committed entries, or a second leader for a term. The history then *forks*, and
  * index and term no longer identify an entry. A leader therefore puts a random number, the incarnation of its
  * process, into its first entry. A leader only appends, so logs with the same epoch at an index are equal up

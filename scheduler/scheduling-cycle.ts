@@ -86,7 +86,7 @@ async function findFeasible(cycle: Cycle): Promise<Found> {
   const { nodeNames, absent } = outcome
   // Try the nominated node first.
   const nominated = snapshot.get(pod.pod.status.nominatedNodeName ?? '')
-  if (nominated && nodeNames?.has(nominated.name) !== false) {
+  if (nominated && (nodeNames === undefined || nodeNames.has(nominated.name))) {
     const feasible = await filterNodes(cycle, [nominated], new Map())
     if (feasible.length > 0) return { feasible, diagnosis: blank }
   }

@@ -22,17 +22,17 @@ export async function createIfMissing(parts: Parts, kind: Kind, object: KubeObje
   }
 }
 
-/** Updates an object, or creates `missing` if it does not exist. A no-op update writes nothing. */
+/** Applies `change` to the object, or creates `initial` if there is none. A no-op update writes nothing. */
 export async function ensureObject(
   parts: Parts,
   kind: Kind,
-  missing: Named<KubeObject>,
+  initial: Named<KubeObject>,
   change: (current: KubeObject) => KubeObject,
 ): Promise<void> {
-  const { name, namespace = '' } = missing.metadata
+  const { name, namespace = '' } = initial.metadata
   const scope = ownScope(kind, { namespace })
   try {
-    await updateObject(parts.registry, scope, name, { apply: change, createIfMissing: () => missing })
+    await updateObject(parts.registry, scope, name, { apply: change, createIfMissing: () => initial })
   } catch (error) {
     if (!isAlreadyExists(error)) throw error
     await updateObject(parts.registry, scope, name, { apply: change })

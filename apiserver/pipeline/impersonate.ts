@@ -37,7 +37,8 @@ export async function impersonate(
   if (wanted === undefined) return undefined
   if (isOwnSimulatedNode(access.user, wanted)) return { user: withImpliedGroups(wanted) }
   const denialOf = async (checks: readonly AccessAttributes[]): Promise<Error | undefined> => {
-    for (const check of access.user.groups.includes(mastersGroup) ? [] : checks) {
+    if (access.user.groups.includes(mastersGroup)) return undefined
+    for (const check of checks) {
       const { allowed, reason } = await authorizer.authorize(check)
       if (!allowed)
         return forbidden(
@@ -58,7 +59,8 @@ export async function impersonate(
       ...target,
     }))
   let firstDenial: Error | undefined
-  for (const mode of hasConstraints ? modesOf(wanted, access.user) : []) {
+  const constrainedModes = hasConstraints ? modesOf(wanted, access.user) : []
+  for (const mode of constrainedModes) {
     const constraint = `impersonate:${mode}`
     const action = { ...access, verb: `impersonate-on:${mode}:${access.verb}` }
     const denial = await denialOf([action, ...checksOf(constraint, constrainedTargetsOf(wanted, mode))])

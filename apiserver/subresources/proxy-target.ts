@@ -33,9 +33,9 @@ export async function proxyTargetOf(parts: Parts, request: ResourceExchange): Pr
     case 'nodes':
       return await nodeTarget(parts, target)
     case 'pods':
-      return { client: parts.plain, base: await podUrl(parts, request, target) }
+      return { client: parts.proxyClient, base: await podUrl(parts, request, target) }
     default:
-      return { client: parts.plain, base: await serviceUrl(parts, request, target) }
+      return { client: parts.proxyClient, base: await serviceUrl(parts, request, target) }
   }
 }
 
@@ -48,11 +48,13 @@ interface TargetName {
 
 /** Parses `name`, `name:port` or `scheme:name:port`. @throws ApiError 400 */
 export function parseTargetName(text: string): TargetName {
-  const parts = text.split(':')
-  const [scheme = '', name = '', port = ''] = parts.length === 3 ? parts : ['', ...parts]
-  if (parts.length > 3 || name === '' || !['', 'http', 'https'].includes(scheme))
+  const fields = text.split(':')
+  const hasScheme = fields.length === 3
+  const scheme = hasScheme ? (fields[0] ?? '') : ''
+  const [name = '', port = ''] = fields.slice(hasScheme ? 1 : 0)
+  if (fields.length > 3 || name === '' || !['', 'http', 'https'].includes(scheme))
     throw badRequest(
-      `invalid proxy target ${JSON.stringify(text)}: use name, name:port or scheme:name:port, scheme http or https`,
+      `invalid proxy target ${JSON.stringify(text)}: use name, name:port or scheme:name:port, where scheme is http or https`,
     )
   return { scheme: scheme === 'https' ? 'https' : 'http', name, port }
 }
@@ -64,7 +66,7 @@ async function nodeTarget(parts: Parts, { scheme, name, port }: TargetName): Pro
   if (port === '' || portNumber(port) === kubelet.port)
     return { client: parts.kubelets, base: `https://${formatAddress(kubelet)}` }
   requireProxyable(kubelet.host)
-  return { client: parts.plain, base: `${scheme}://${formatAddress({ ...kubelet, port: portNumber(port) })}` }
+  return { client: parts.proxyClient, base: `${scheme}://${formatAddress({ ...kubelet, port: portNumber(port) })}` }
 }
 
 async function podUrl(parts: Parts, request: ResourceExchange, target: TargetName): Promise<string> {
@@ -141,6 +143,7 @@ function backendsOf(slice: EndpointSlice, portName: string): readonly Backend[] 
 async function isPodAddress(parts: Parts, namespace: string, { host, pod }: Backend): Promise<boolean> {
   if (pod === '' || addressProblem(host) !== undefined) return false
   const found = await parts.storage.get(storageKeyOf(pods, namespace, pod))
-  const { status } = found ? asKind('Pod', found.object()) : { status: undefined }
+  if (!found) return false
+  const { status } = asKind('Pod', found.object())
   return status?.podIP === host || (status?.podIPs ?? []).some(({ ip }) => ip === host)
 }

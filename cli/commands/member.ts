@@ -81,11 +81,11 @@ async function runReplace(
   })
   const channel = openChannel(platform, flags)
   try {
-    const { added, members } = await replaceMember(channel, { user: flags.user, remove: id, peerUrls })
-    const others = members.filter((each) => each.id !== added && each.name !== '')
+    const { addedId, members } = await replaceMember(channel, { user: flags.user, replacedId: id, peerUrls })
+    const others = members.filter((each) => each.id !== addedId && each.name !== '')
     const cluster = [...others.map((each) => `${each.name}=${each.peerUrls[0]}`), `${name}=${peerUrls[0]}`]
     shell.stdout.write(
-      `Member ${added} was added as a learner and will replace ${id}. Start it now:\n\n` +
+      `Member ${addedId} was added as a learner and will replace ${id}. Start it now:\n\n` +
         `  ${shell.program} store --name ${name} --initial-cluster ${cluster.join(',')} --initial-cluster-state existing …\n`,
     )
     return exitCodes.ok

@@ -159,13 +159,15 @@ async function nodesOf(
       throw new ConfigError("nodes: on several machines, give each node its machine's address")
     return { nodeIdentities: entries }
   }
-  for (const { address: own = '', ...identity } of entries)
-    if (address === undefined ? await isLocalAddress(platform, own) : address === own)
+  for (const { address: own = '', ...identity } of entries) {
+    const isThisMachine = address === undefined ? await isLocalAddress(platform, own) : address === own
+    if (isThisMachine)
       // Advertise the address only if it is new, because `--advertise-address` also issues join tokens.
       return {
         nodeIdentities: [identity],
         ...(own === existing?.machine?.address ? {} : { advertiseAddress: own }),
       }
+  }
   throw new ConfigError(
     `nodes: none has ${address === undefined ? 'an address of this machine' : `the address ${address}`}`,
   )

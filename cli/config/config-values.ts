@@ -63,7 +63,9 @@ export function argumentsFor(at: string, option: Option, value: unknown, base: P
   // YAML reads a list as null if all of its entries are commented out.
   if (value === null && (takesList || isRepeatable)) return []
   if (!isArray(value) && !isObject(value)) return [`${flag}=${scalarAt(at, option, value, base)}`]
-  if (isObject(value) ? !option.flags.includes('=') : !takesList && !isRepeatable)
+  const takesMapping = option.flags.includes('=')
+  const isAcceptedShape = isObject(value) ? takesMapping : takesList || isRepeatable
+  if (!isAcceptedShape)
     throw new ConfigError(`${at} takes ${takesList || isRepeatable ? 'a list' : 'a single value'}`)
   const items = isArray(value)
     ? value.map((item) => scalarAt(at, option, item, base))

@@ -63,8 +63,8 @@ t.test('unknown options and faults that hit nothing give warnings, and the run s
   const options = { seed: 1, read: 'serializable' }
   t.same(await warningsOf(async () => linearizable(await simulate(schedule, options))), [
     'simulate ignores the unknown option "read"; its options are scope, members, seed, reads, task',
-    'simulate: the faults that name m5 hit nothing, because the processes are m1, m2, m3',
-    'simulate: the faults that name m4 hit nothing, because the processes are m1, m2, m3',
+    'simulate: no process is named m5, so its faults hit nothing; the processes are m1, m2, m3',
+    'simulate: no process is named m4, so its faults hit nothing; the processes are m1, m2, m3',
     'simulate: this fault hit nothing: at 0.600 s: kill scheduler for 100 ms',
   ])
 })

@@ -129,15 +129,15 @@ function refuseAmbiguousHistory(path: string, file: HistoryFile, flags: HistoryF
         : fix({ keys: 'none' }, 'all operations act on one object'),
     ])
   const ignored = flags.ignore?.split(',') ?? []
-  const doubtful = [...file.unusedFields].filter(
+  const suspicious = [...file.unusedFields].filter(
     ([name, { suspicion }]) => suspicion && !ignored.includes(name),
   )
-  if (doubtful.length === 0) return
-  const found = doubtful.map(
+  if (suspicious.length === 0) return
+  const found = suspicious.map(
     ([name, { line, suspicion }]) =>
       `line ${line}: the field "${name}" may hold ${suspicion}, but the model does not use it`,
   )
-  const ignore = [...ignored, ...doubtful.map(([name]) => name)].join()
+  const ignore = [...ignored, ...suspicious.map(([name]) => name)].join()
   const hasNamedLocks =
     file.format.startsWith('Jepsen') && file.keySource === 'none' && file.operations.every(isNamedLock)
   throw refusal(path, found.join('; '), [

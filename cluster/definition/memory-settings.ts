@@ -48,7 +48,8 @@ export function componentV8Flags(component: string, nodeCount: number): readonly
   // cluster.
   if (isLarge || component === 'apiserver') flags.push('--heap-growing-percent=100')
   // Requests that wait for the store outlive a small young generation, and are then copied twice.
-  if (isLarge ? component !== 'store' : component === 'apiserver') flags.push('--max-semi-space-size=16')
+  const needsLargeYoungGeneration = isLarge ? component !== 'store' : component === 'apiserver'
+  if (needsLargeYoungGeneration) flags.push('--max-semi-space-size=16')
   return flags
 }
 

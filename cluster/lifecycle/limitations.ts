@@ -15,7 +15,7 @@ export function limitationsOf(
       'NetworkPolicy is not enforced between pods on the same node · sudo modprobe br_netfilter',
     )
   const controllers = findVirtualHost(platform, dir)?.controllers
-  const missing = ['cpu', 'memory', 'pids'].filter((name) => controllers?.includes(name) === false)
+  const missing = ['cpu', 'memory', 'pids'].filter((name) => controllers && !controllers.includes(name))
   if (missing.length > 0)
     limitations.push(
       `${missing.join(', ')} limits are not enforced without cgroup v2 delegation · see docs/installation.md`,

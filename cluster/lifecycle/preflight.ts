@@ -84,7 +84,8 @@ export async function defineCluster(
       options.onNote(
         `port ${conflict.port} for ${conflict.name} is held by ${conflict.holder}; using ports from ${cluster.basePort}`,
       )
-    for (const command of before ? pendingNodeCommands(before, cluster) : [])
+    const nodeCommands = before ? pendingNodeCommands(before, cluster) : []
+    for (const command of nodeCommands)
       options.onNote(`a registered node cannot make this change itself; run: ${command}`)
     // Do this before cluster.json is rewritten, because that file is the only record of the old network.
     if (existing?.network && JSON.stringify(existing.network) !== JSON.stringify(cluster.network))

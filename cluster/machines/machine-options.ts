@@ -76,7 +76,8 @@ export async function resolveMachine(
       'each machine runs one member, apiserver and node; join more machines instead',
       'skedia token --help',
     )
-  if (requested.ipFamily ? requested.ipFamily === 'dual' : existing?.network?.ipv6)
+  const isDualStack = requested.ipFamily ? requested.ipFamily === 'dual' : existing?.network?.ipv6
+  if (isDualStack)
     throw refusal('only IPv4 is supported', 'skedia up --ip-family ipv4')
   if (existing?.machine) {
     const { registry, machine } = existing

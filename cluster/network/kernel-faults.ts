@@ -309,7 +309,8 @@ export class KernelFaults {
       await unmountUnder({ files: { ...files, readText }, processes }, `${this.#rootOf(node)}/${part}`)
     // A disk that cannot be mounted is only logged. The kubelet tries it again for each pod that needs it,
     // and reports the failure there.
-    for (const error of wasCut ? await this.#volumes.remount(target) : [])
+    const mountErrors = wasCut ? await this.#volumes.remount(target) : []
+    for (const error of mountErrors)
       this.#host.log.warn('a node boots without one of its disks', { node, error })
     try {
       recordPowerLoss(files, this.#rootOf(node))

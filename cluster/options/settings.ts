@@ -108,7 +108,9 @@ export async function resolveSettings(
 }
 
 function withDefaults(given: SettingOptions, before: ClusterSettings | undefined): SettingOptions {
-  const deleted = (before?.configKeys ?? []).filter((key) => given.configKeys?.includes(key) === false)
+  const { configKeys } = given
+  // Without a configuration file, no key counts as deleted.
+  const deleted = configKeys ? (before?.configKeys ?? []).filter((key) => !configKeys.includes(key)) : []
   const set = Object.entries(given).filter(([, value]) => value !== undefined)
   return Object.fromEntries([...deleted.flatMap((key) => Object.entries(defaults[key] ?? {})), ...set])
 }

@@ -310,7 +310,7 @@ function forkProblem(
     severity: 'error',
     message:
       `${name} has stopped serving: its history differs from the others' from entry ${memberStatusOf(forked)?.forkIndex} on, probably ` +
-      'because a member was put back from an older copy. Each history may have acknowledged writes that the other lacks',
+      'because a member was reverted to an older copy. Each history may have acknowledged writes that the other lacks',
     fixes: [
       ...(responding[0] ? stepsTo("to keep the others' history", surplus, responding[0]) : []),
       ...stepsTo(`to keep the history of ${name}`, others, forked),

@@ -173,7 +173,9 @@ function killWhenFrozen(
     if (found === undefined || found.startTicks !== startTicks) return
     const isStopped = found.state === 'T'
     const isLate = silentMs >= (isProcessBusy(found) ? busyMaxMs : deadlinesMs.request)
-    if (isStopped ? wasStopped : isLate && !(isProcessBusy(found) && isRecovering())) {
+    const isBusyRecovering = (): boolean => isProcessBusy(found) && isRecovering()
+    const hasFailed = isStopped ? wasStopped : isLate && !isBusyRecovering()
+    if (hasFailed) {
       processes.kill(pid, 'SIGKILL')
       onNote(`killed the supervisor (pid ${pid}), which ${isStopped ? 'was frozen' : 'had stopped working'}`)
     } else timer = clock.setTimer(silencesMs.requests, () => check(silentMs + silencesMs.requests, isStopped))

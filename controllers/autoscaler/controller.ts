@@ -142,7 +142,8 @@ function withoutPods(
   scale: Scale,
   { reason, message }: Reason,
 ): HorizontalPodAutoscalerStatus {
-  for (const each of [scale.status?.selector ? reason : 'SelectorRequired', 'FailedComputeMetricsReplicas'])
+  const specificReason = scale.status?.selector ? reason : 'SelectorRequired'
+  for (const each of [specificReason, 'FailedComputeMetricsReplicas'])
     context.recorder(component).event(autoscaler, 'Warning', each, message)
   const status = {
     ...withScale(autoscaler, scale.spec?.replicas ?? 0, context.nowMs()),

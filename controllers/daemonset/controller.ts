@@ -126,7 +126,8 @@ async function execute(
   const deleteError = await deletePods(context, owner, plan.delete)
   // Start no backoff after a conflict. The reconcile runs again at once, and a backoff would keep it from
   // deleting the pod.
-  for (const { nodeName } of isConflict(deleteError) ? [] : plan.failed) {
+  const needingBackoff = isConflict(deleteError) ? [] : plan.failed
+  for (const { nodeName } of needingBackoff) {
     const count = (failures.get(nodeName)?.count ?? 0) + 1
     const delayMs = backoffMs({ baseMs: failedBackoffBaseMs, maxMs: failedBackoffMaxMs }, count - 1)
     failures.set(nodeName, { count, untilMs: context.platform.clock.monotonicMs() + delayMs })

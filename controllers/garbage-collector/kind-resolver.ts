@@ -67,7 +67,8 @@ export class KindResolver {
     const { group } = parseApiVersion(apiVersion)
     const message = `an ownerRef has the kind ${group ? `${kind}.${group}` : kind}, which the cluster does not serve; until the reference is corrected, this object is not collected and may block its owner's deletion`
     const node = this.#graph.get(uid)
-    for (const { identity } of node?.isVirtual === false ? [node] : this.#graph.dependentsOf(uid))
+    const affected = node?.isVirtual === false ? [node] : this.#graph.dependentsOf(uid)
+    for (const { identity } of affected)
       recordWarning(this.#environment, identity, 'OwnerRefUnknownKind', message)
   }
 }

@@ -87,7 +87,7 @@ async function execute(context: ReconcileContext, job: Job, plan: JobPlan): Prom
   }
   const refusal = await catchRejection(writeStatus(context, job, plan).then(() => releaseAll(plan.release)))
   await releaseAll(plan.discard)
-  const gone = [...plan.discard, ...plan.end]
+  const gone = [...plan.discard, ...plan.terminate]
     .map((pod) => (released.has(pod) ? released.get(pod) : pod))
     .filter(isDefined)
   const owner = { owner: job, component }

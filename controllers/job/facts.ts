@@ -37,7 +37,7 @@ export interface JobFacts {
   /** Pods that still have the tracking finalizer. */
   readonly tracked: readonly Pod[]
   readonly active: readonly Pod[]
-  readonly ending: readonly Pod[]
+  readonly terminating: readonly Pod[]
   /** The sum of counted, uncounted (`uncountedTerminatedPods`) and newly finished pods. */
   readonly succeeded: number
   readonly failed: number
@@ -60,7 +60,7 @@ export function factsOf({ job, pods }: ObservedJob): JobFacts {
   const { status } = job
   const tracked = pods.filter(isTracked)
   const active = pods.filter(isPodActive)
-  const ending = pods.filter(isEnding)
+  const terminating = pods.filter(isEnding)
   const recorded = new Set([
     ...(status.uncountedTerminatedPods?.succeeded ?? []),
     ...(status.uncountedTerminatedPods?.failed ?? []),
@@ -74,13 +74,13 @@ export function factsOf({ job, pods }: ObservedJob): JobFacts {
       (status.uncountedTerminatedPods?.succeeded ?? []).length +
       fresh.filter(isSucceeded).length
   const failedIndexes = hasLimitPerIndex(job) ? lostIndexes(job, tracked) : undefined
-  const taken = new Set([...active, ...(replacesOnlyFailed(job) ? ending : [])].map(indexOf))
+  const taken = new Set([...active, ...(replacesOnlyFailed(job) ? terminating : [])].map(indexOf))
   const isTaken = (index: number) =>
     taken.has(index) || succeededIndexes.has(index) || failedIndexes?.has(index) === true
   return {
     tracked,
     active,
-    ending,
+    terminating,
     succeeded,
     failed:
       (status.failed ?? 0) +

@@ -69,7 +69,7 @@ t.test('a pod that was deleted before it ended counts as failed', (t) => {
 
 t.test('no pods are created or deleted while a creation is uncertain', (t) => {
   const behind = planJob({ job: jobOf({}), pods: [], mayAct: false, nowMs: epochMs })
-  t.same([behind.create, behind.discard, behind.end], [[], [], []])
+  t.same([behind.create, behind.discard, behind.terminate], [[], [], []])
   t.equal(plan(jobOf({}), []).create.length, 2)
   t.end()
 })
@@ -92,7 +92,7 @@ t.test('beyond backoffLimit, a Job deletes its pods and becomes Failed once all 
   t.ok(isConditionTrue(first.status.conditions, 'FailureTarget'))
   t.notOk(isConditionTrue(first.status.conditions, 'Failed'))
   t.same(
-    first.end.map(({ metadata }) => metadata.name),
+    first.terminate.map(({ metadata }) => metadata.name),
     ['c'],
   )
   const gone = [podAt('a', 'Failed', { finalizers: [] }), podAt('b', 'Failed', { finalizers: [] })]
@@ -189,7 +189,7 @@ t.test('successPolicy completes the Job, and the remaining pods are not counted'
   t.equal(plan(job, [annotated('b', 'Succeeded', '1')]).status.conditions, undefined)
   const met = plan(job, [annotated('c', 'Succeeded', '2'), annotated('a', 'Running', '0')])
   t.match(met.status.conditions, [{ type: 'SuccessCriteriaMet', reason: 'SuccessPolicy' }])
-  t.match([met.end.length, met.status.uncountedTerminatedPods], [1, { failed: undefined }])
+  t.match([met.terminate.length, met.status.uncountedTerminatedPods], [1, { failed: undefined }])
   t.end()
 })
 
@@ -259,7 +259,7 @@ function runModel(options: { job: Job; outcomes: readonly boolean[]; stale: read
     if (options.stale[step % options.stale.length]) continue
     job = { ...job, status: decision.status }
     const release = new Set([...decision.release, ...decision.discard].map(({ metadata }) => metadata.name))
-    const end = new Set([...decision.end, ...decision.discard].map(({ metadata }) => metadata.name))
+    const end = new Set([...decision.terminate, ...decision.discard].map(({ metadata }) => metadata.name))
     pods = pods
       .map((pod) => {
         const finalizers = release.has(pod.metadata.name) ? [] : pod.metadata.finalizers

@@ -6,8 +6,9 @@
  *
  *   1 the pod finishes, and still has the tracking finalizer
  *   2 its uid is added to status.uncountedTerminatedPods
- *   3 the finalizer is removed                                   (only after 2 is stored)
- *   4 the uid is removed and succeeded or failed is incremented  (one write, after the cache shows 3)
+ *   3 the finalizer is removed (only after step 2 is stored)
+ *   4 one write removes the uid, and increments status.succeeded or status.failed
+ *     (only after the cache reflects step 3)
  *
  * `facts.ts` classifies the pods, and `outcome.ts` decides whether the Job has finished.
  * Source: KEP-2307; Kubernetes pkg/controller/job/job_controller.go.
@@ -42,14 +43,14 @@ export interface WantedPod {
 }
 
 export interface JobPlan {
-  /** Written first, when it differs. */
+  /** Written before any pod is changed, and only if it differs from the Job's current status. */
   readonly status: JobStatus
   /** The pods whose finalizer is removed next. */
   readonly release: readonly Pod[]
   /** Surplus pods. Their finalizer is removed before they are deleted, so they are not counted. */
   readonly discard: readonly Pod[]
   /** Pods to delete because the Job has finished. The status already accounts for them. */
-  readonly end: readonly Pod[]
+  readonly terminate: readonly Pod[]
   readonly create: readonly WantedPod[]
   readonly requeueAfterMs?: number | undefined
   /** Set when the Job gets its terminal condition, or is suspended or resumed. */
@@ -71,7 +72,7 @@ export function isFinished(job: Job): boolean {
 export function planJob(observed: ObservedJob): JobPlan {
   const { job, pods } = observed
   if (isFinished(job)) {
-    return { status: job.status, release: pods.filter(isTracked), discard: [], end: [], create: [] }
+    return { status: job.status, release: pods.filter(isTracked), discard: [], terminate: [], create: [] }
   }
   const facts = factsOf(observed)
   const outcome = jobOutcomeOf(observed, facts)
@@ -92,37 +93,40 @@ function countPods(observed: ObservedJob, facts: JobFacts, outcome: JobOutcome |
   const status = job.status
   const trackedUids = new Set(facts.tracked.map(podUidOf))
   const split = (uids: readonly string[] = []) => {
-    const on = uids.filter((uid) => trackedUids.has(uid))
-    return { on, offCount: uids.length - on.length }
+    const stillTracked = uids.filter((uid) => trackedUids.has(uid))
+    return { stillTracked, releasedCount: uids.length - stillTracked.length }
   }
   const succeeded = split(status.uncountedTerminatedPods?.succeeded)
   const failed = split(status.uncountedTerminatedPods?.failed)
-  const known = new Set([...succeeded.on, ...failed.on])
-  const due = facts.tracked.filter((pod) => !known.has(podUidOf(pod)) && isDue(job, pod, facts, outcome))
-  const taken = due.slice(0, Math.max(uncountedMax - known.size, 0))
+  const alreadyRecorded = new Set([...succeeded.stillTracked, ...failed.stillTracked])
+  const releasable = facts.tracked.filter((pod) => !alreadyRecorded.has(podUidOf(pod)) && isReleasable(job, pod, facts, outcome))
+  const batchSizeMax = Math.max(uncountedMax - alreadyRecorded.size, 0)
+  const batch = releasable.slice(0, batchSizeMax)
   const isFailure = outcome?.target === 'FailureTarget'
-  const failedNow = taken.filter(
+  const failedNow = batch.filter(
     (pod) =>
       !isSucceeded(pod) &&
       (isFailure || isFailed(pod, job)) &&
       hasValidIndex(job, pod) &&
       failureActionOf(job, pod).isCounted,
   )
-  const succeededNow = isIndexed(job) ? [] : taken.filter(isSucceeded)
+  const succeededNow = isIndexed(job) ? [] : batch.filter(isSucceeded)
   const uncounted = {
-    succeeded: [...succeeded.on, ...succeededNow.map(podUidOf)],
-    failed: [...failed.on, ...failedNow.map(podUidOf)],
+    succeeded: [...succeeded.stillTracked, ...succeededNow.map(podUidOf)],
+    failed: [...failed.stillTracked, ...failedNow.map(podUidOf)],
   }
-  const released = new Set([...known, ...taken.map(podUidOf)])
-  const { active, ending } = facts
+  const released = new Set([...alreadyRecorded, ...batch.map(podUidOf)])
+  const isNothingInFlight = released.size === 0
+  const isNothingDeferred = releasable.length === batch.length
+  const { active, terminating } = facts
   return {
     status: {
       ...status,
       active: active.length,
       ready: active.filter(isPodReady).length,
-      terminating: ending.length,
-      succeeded: isIndexed(job) ? facts.succeededIndexes.size : (status.succeeded ?? 0) + succeeded.offCount,
-      failed: (status.failed ?? 0) + failed.offCount,
+      terminating: terminating.length,
+      succeeded: isIndexed(job) ? facts.succeededIndexes.size : (status.succeeded ?? 0) + succeeded.releasedCount,
+      failed: (status.failed ?? 0) + failed.releasedCount,
       ...indexTexts(job, facts),
       uncountedTerminatedPods: {
         ...(uncounted.succeeded.length > 0 ? { succeeded: uncounted.succeeded } : {}),
@@ -131,14 +135,20 @@ function countPods(observed: ObservedJob, facts: JobFacts, outcome: JobOutcome |
       startTime: status.startTime ?? (job.spec.suspend ? undefined : formatApiTime(nowMs)),
     },
     release: facts.tracked.filter((pod) => released.has(podUidOf(pod))),
-    isSettled: released.size === 0 && due.length === taken.length,
+    isSettled: isNothingInFlight && isNothingDeferred,
   }
 }
 
-/** Whether the finalizer can be removed: the pod has finished and is not needed, or the Job has finished. */
-function isDue(job: Job, pod: Pod, { predecessors }: JobFacts, outcome: JobOutcome | undefined): boolean {
+/**
+ * Whether the pod's finalizer can be removed. That is so once the pod or the Job has finished, except that a
+ * failed pod is kept while its replacement still needs the pod's failure count.
+ */
+function isReleasable(job: Job, pod: Pod, { predecessors }: JobFacts, outcome: JobOutcome | undefined): boolean {
   if (outcome || isSucceeded(pod) || job.metadata.deletionTimestamp !== undefined) return true
-  return isFailed(pod, job) && predecessors.get(indexOf(pod) ?? -1) !== pod
+  if (!isFailed(pod, job)) return false
+  const index = indexOf(pod)
+  const isAwaitingReplacement = index !== undefined && predecessors.get(index) === pod
+  return !isAwaitingReplacement
 }
 
 function indexTexts(job: Job, { succeededIndexes, failedIndexes }: JobFacts): Partial<JobStatus> {
@@ -152,27 +162,28 @@ function indexTexts(job: Job, { succeededIndexes, failedIndexes }: JobFacts): Pa
 /** Finishes a Job: deletes its active pods, completes the counting, then sets the terminal condition. */
 function conclude(
   observed: ObservedJob,
-  { active, ending }: JobFacts,
+  { active, terminating }: JobFacts,
   { outcome, counted }: { readonly outcome: JobOutcome; readonly counted: Counted },
 ): JobPlan {
-  const announced = withCondition(
+  const statusWithTarget = withCondition(
     counted.status,
     { ...outcome, type: outcome.target, status: 'True' },
     observed,
   )
   const { mayAct, nowMs } = observed
   const base = { release: counted.release, discard: [], create: [] }
-  const isEnded = active.length === 0 && ending.length === 0 && counted.isSettled
-  if (!isEnded || !mayAct) return { ...base, status: announced, end: mayAct ? active : [] }
+  const isEnded = active.length === 0 && terminating.length === 0 && counted.isSettled
+  if (!mayAct) return { ...base, status: statusWithTarget, terminate: [] }
+  if (!isEnded) return { ...base, status: statusWithTarget, terminate: active }
   const { reason, message } = outcome
   const isFailure = outcome.target === 'FailureTarget'
   const type = isFailure ? 'Failed' : 'Complete'
-  const status = withCondition(announced, { type, status: 'True', reason, message }, observed)
+  const status = withCondition(statusWithTarget, { type, status: 'True', reason, message }, observed)
   // The API refuses a `completionTime` before `startTime`, which could result if the clock was set back.
   const completionTime = formatApiTime(Math.max(nowMs, parseApiTime(status.startTime) ?? 0))
   return {
     ...base,
-    end: [],
+    terminate: [],
     status: isFailure ? status : { ...status, completionTime },
     event: isFailure ? { type: 'Warning', reason, message } : completed,
   }
@@ -203,7 +214,7 @@ function withCondition(
 /** Plans an unfinished Job: suspends it, or maintains the desired number of pods. */
 function manage(observed: ObservedJob, facts: JobFacts, counted: Counted): JobPlan {
   const { job, mayAct, nowMs } = observed
-  const base = { release: counted.release, discard: [], end: [], create: [] }
+  const base = { release: counted.release, discard: [], terminate: [], create: [] }
   if (!mayAct) return { ...base, status: counted.status }
   const wasSuspended = isConditionTrue(job.status.conditions, 'Suspended')
   if (job.spec.suspend) {
@@ -232,6 +243,7 @@ function manage(observed: ObservedJob, facts: JobFacts, counted: Counted): JobPl
   const plan: JobPlan = {
     ...base,
     status,
+    // Wake just after the deadline.
     requeueAfterMs: deadlineMs === undefined ? undefined : Math.max(deadlineMs - nowMs, 0) + 1,
     ...(wasSuspended ? { event: { type: 'Normal', reason: 'Resumed', message: 'Job resumed' } } : {}),
   }
@@ -241,11 +253,11 @@ function manage(observed: ObservedJob, facts: JobFacts, counted: Counted): JobPl
 /** Plans pod creations and deletions. Failures delay creation by 10 s, 20 s, … up to 10 minutes. */
 function resize(observed: ObservedJob, facts: JobFacts, plan: JobPlan): JobPlan {
   const { job, nowMs } = observed
-  const { active, ending } = facts
+  const { active, terminating } = facts
   const wanted = wantedActive(job, facts)
   const surplus = surplusPods(observed, facts, wanted)
   if (surplus.length > 0) return { ...plan, discard: surplus.slice(0, podBurstMax) }
-  const missing = wanted - active.length - (replacesOnlyFailed(job) ? ending.length : 0)
+  const missing = wanted - active.length - (replacesOnlyFailed(job) ? terminating.length : 0)
   if (missing <= 0) return plan
   const later = (waitMs: number) => ({
     ...plan,
@@ -285,23 +297,25 @@ function surplusPods({ job, nowMs }: ObservedJob, { active }: JobFacts, wanted: 
   const ranked = rankForDeletion(active, active, nowMs).toSorted(
     (a, b) => Number(isTracked(a)) - Number(isTracked(b)),
   )
+  const excessCount = Math.max(active.length - wanted, 0)
+  if (!isIndexed(job)) return ranked.slice(0, excessCount)
   const kept: Pod[] = []
-  const doubled: Pod[] = []
+  const duplicateOrInvalid: Pod[] = []
   const seen = new Set<number | undefined>()
   // The pod to keep for each index is ranked last.
-  for (const pod of isIndexed(job) ? [...ranked].reverse() : []) {
-    if (!hasValidIndex(job, pod) || seen.has(indexOf(pod))) doubled.push(pod)
+  for (const pod of ranked.toReversed()) {
+    if (!hasValidIndex(job, pod) || seen.has(indexOf(pod))) duplicateOrInvalid.push(pod)
     else kept.unshift(pod)
     seen.add(indexOf(pod))
   }
-  const rest = isIndexed(job) ? kept : ranked
-  return [...doubled, ...rest.slice(0, Math.max(active.length - wanted - doubled.length, 0))]
+  const remainingExcessCount = Math.max(excessCount - duplicateOrInvalid.length, 0)
+  return [...duplicateOrInvalid, ...kept.slice(0, remainingExcessCount)]
 }
 
 function missingIndexes(job: Job, facts: JobFacts, count: number): readonly number[] {
-  const { active, ending, succeededIndexes, failedIndexes } = facts
+  const { active, terminating, succeededIndexes, failedIndexes } = facts
   const completions = job.spec.completions ?? 0
-  const taken = new Set([...active, ...(replacesOnlyFailed(job) ? ending : [])].map(indexOf))
+  const taken = new Set([...active, ...(replacesOnlyFailed(job) ? terminating : [])].map(indexOf))
   const missing: number[] = []
   for (let index = 0; index < completions && missing.length < count; index += 1) {
     if (!taken.has(index) && !succeededIndexes.has(index) && !failedIndexes?.has(index)) missing.push(index)
@@ -325,7 +339,10 @@ function indexBackoffMs(last: Pod | undefined, nowMs: number): number {
   return last ? remainingWaitMs(finishedMs(last), delayMs(failuresBefore(last) + 1), nowMs) : 0
 }
 
-/** The failures since the last success. A pod that the controller itself has discarded does not count. */
+/**
+ * Returns the finish time of each pod that has failed since the last success, by pod uid. A pod that the
+ * controller itself has discarded does not count.
+ */
 export function recentFailuresMs({
   job,
   pods,
@@ -335,6 +352,7 @@ export function recentFailuresMs({
   const visible = pods
     .filter((pod) => isFailed(pod, job) && (isTracked(pod) || !isPodTerminating(pod)))
     .map((pod) => [podUidOf(pod), finishedMs(pod)] as const)
-  const recent = [...new Map([...visible, ...failuresMs])].filter(([, ms]) => ms > lastSuccessMs)
+  const finishedMsByUid = new Map([...visible, ...failuresMs])
+  const recent = [...finishedMsByUid].filter(([, ms]) => ms > lastSuccessMs)
   return new Map(recent.sort(([, a], [, b]) => b - a).slice(0, failuresMax))
 }

@@ -20,7 +20,8 @@ export async function syncAttachment(context: ReconcileContext, attachment: Volu
   const finalizer = `external-attacher/${attachment.spec.attacher.replaceAll(/[./]/g, '-')}`
   const { finalizers = [], deletionTimestamp } = attachment.metadata
   const isHeld = finalizers.includes(finalizer)
-  if (deletionTimestamp !== undefined ? !isHeld : attachment.status.attached === true) return
+  const isDone = deletionTimestamp !== undefined ? !isHeld : attachment.status.attached === true
+  if (isDone) return
 
   try {
     if (!(await attaches(context, attachment))) {

@@ -163,7 +163,7 @@ function inconclusiveReasonsOf(facts: Facts): readonly string[] {
       'no operation succeeded after the faults',
     lastRead && lastRead.callMs < faultsEndMs && 'the last read began before the last fault had ended',
     dataOutsideClaims(facts),
-  ].filter((doubt) => typeof doubt === 'string')
+  ].filter((reason) => typeof reason === 'string')
 }
 
 function dataOutsideClaims({ faults, volumes }: Facts): string | undefined {

@@ -29,7 +29,7 @@ import { findLocalConflict } from './windows.ts'
 export type ModelVerdict =
   | { readonly result: 'held' }
   | ({ readonly result: 'violated' } & ViolationExplanation)
-  | { readonly result: 'unknown'; readonly doubt: string }
+  | { readonly result: 'unknown'; readonly inconclusiveReason: string }
 
 /** A verdict for a report, which also shows the longest valid order. */
 export type ShownVerdict =
@@ -69,7 +69,7 @@ function check(history: History, model: AnyModel, budget: Budget): ModelVerdict 
   const groups = groupsOf(all, history, model)
   let verifiedCount = 0
   const isTested = all.some(isCompleted) || (isFromCatalog(model) && model.holdsVacuously)
-  let doubt = isTested ? undefined : 'no operation returned'
+  let inconclusiveReason = isTested ? undefined : 'no operation returned'
   for (const [operations, found] of inTurns(
     groups,
     (group) => checkGroup(group, all, model, budget),
@@ -78,11 +78,11 @@ function check(history: History, model: AnyModel, budget: Budget): ModelVerdict 
     if (found instanceof LimitReached) {
       const { key } = history[operations[0]?.id ?? 0] ?? {}
       const subject = groups.length > 1 && !isAbsent(key) ? `the key ${key}` : 'the history'
-      doubt ??= `checking ${subject} needs more than ${found.message}; raise that limit${adviceOn(operations, model, budget)}`
+      inconclusiveReason ??= `checking ${subject} needs more than ${found.message}; raise that limit${adviceOn(operations, model, budget)}`
     } else if (found === 'verified') verifiedCount += 1
     else return { result: 'violated', ...explain(found, { model, operations }, budget) }
   }
-  if (doubt) return { result: 'unknown', doubt }
+  if (inconclusiveReason) return { result: 'unknown', inconclusiveReason }
   assert(verifiedCount === groups.length, `${groups.length} groups have ${verifiedCount} orders`)
   return { result: 'held' }
 }
@@ -107,7 +107,7 @@ export function shown(found: ModelVerdict): ShownVerdict {
 }
 
 export function verdictOfModel(found: ShownVerdict, history: History): Verdict {
-  if (found.result !== 'violated') return verdictOf([], found.result === 'unknown' ? [found.doubt] : [])
+  if (found.result !== 'violated') return verdictOf([], found.result === 'unknown' ? [found.inconclusiveReason] : [])
   const { ids, isConflict } = found
   const operations = ids.slice(-orderShownMax)
   const last = defined(history[ids.at(-1) ?? -1], 'the last conflicting operation')

@@ -104,7 +104,8 @@ export class StoreSpace implements SearchSpace {
     const written = isOk ? outcome.revision : this.#hasRevisions && this.#possibleAt(index).revision
     const effect = executeTransaction(request, this.stateOf(state), written || -1)
     const hasChanges = effect.changes.length > 0
-    if (isOk ? !fits(outcome, effect) : !hasChanges && !isHinted) return illegal
+    const isLegal = isOk ? fits(outcome, effect) : hasChanges || isHinted
+    if (!isLegal) return illegal
     return this.#numberOf({
       contents: hasChanges
         ? this.#contentsOf(withChanges(before.contents.entries, effect.changes))

@@ -79,7 +79,7 @@ export function findingsOfHistory(
   const { operations, found } = checkUserHistory(history, options)
   warnOfUnusedValue(operations, options.model)
   if (found.result !== 'violated')
-    return { result: found.result, findings: 'doubt' in found ? found.doubt : '' }
+    return { result: found.result, findings: 'inconclusiveReason' in found ? found.inconclusiveReason : '' }
   const describe = (id: number): string => {
     const operation = defined(operations[id], 'operation', id)
     const { text, callMs, returnMs } = modelCallOf(operation)
@@ -123,7 +123,7 @@ export function checkUserHistory(
   if (!fitsInHeap(operations, limits))
     return {
       operations,
-      found: { result: 'unknown', doubt: `checking the history needs ${describeHeapShortage()}` },
+      found: { result: 'unknown', inconclusiveReason: `checking the history needs ${describeHeapShortage()}` },
     }
   const clock = createNodeClock()
   const options = { nowMs: () => clock.monotonicMs(), ...limits }

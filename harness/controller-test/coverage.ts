@@ -64,7 +64,8 @@ function reasonOf(
 ): string {
   const { faults, only, shard } = baseline.config
   const own = [...planned.values()].filter((one) => one.kind === kind)
-  if (faults?.includes(kind) === false || (only && own.length === 0)) return 'not selected'
+  const isSelected = faults?.includes(kind) ?? true
+  if (!isSelected || (only && own.length === 0)) return 'not selected'
   if (own.some(({ id }) => attempted.has(id))) return 'none took effect'
   if (!isPlanned || own.length > 0 || baseline.lastRecordedStep < baseline.lastGoodStep)
     return 'the test ended first'

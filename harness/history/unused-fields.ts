@@ -1,7 +1,7 @@
 /**
  * Collects the fields of a history file that the check does not use, so that none is dropped in silence.
  * Most are notes such as `node`. A field whose name or value suggests that it changes the meaning of its
- * operation is doubtful.
+ * operation is suspicious.
  */
 import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import type { JepsenFields, PairedEvents } from './jepsen-events.ts'
@@ -22,7 +22,7 @@ export type RecordForm = keyof typeof knownFields
 
 export interface UnusedField {
   readonly line: number
-  /** What the field seems to hold, if it is doubtful. */
+  /** What the field seems to hold, if it is suspicious. */
   readonly suspicion: string | undefined
 }
 

@@ -27,7 +27,7 @@ import {
 import type { HistoryOperation } from '../history/history.ts'
 import type { RequestCounts, Run } from '../checkers/run.ts'
 import type { Injection } from '../../lib/faults/fault.ts'
-import { findWork, monitorInvariants } from '../checkers/invariants/monitor.ts'
+import { findPendingWork, monitorInvariants } from '../checkers/invariants/monitor.ts'
 import { Audit } from '../checkers/audit/audit.ts'
 import { type UserAction, inOwnNamespace, sampleActions } from '../workloads/actions.ts'
 import { deploymentsWorkload, replicaSetsWorkload, statefulSetsWorkload } from '../workloads/applications.ts'
@@ -199,7 +199,7 @@ class ApiCheck {
     const findProblem = () =>
       this.#violations.length > 0
         ? undefined
-        : (users.findProblem() ?? findWork(this.#witness.objects, components, clock.wallMs()))
+        : (users.findProblem() ?? findPendingWork(this.#witness.objects, components, clock.wallMs()))
     const problem = await this.#waitFor(convergeMsMax, findProblem)
     // This is not a violation, because pods may also be held up by a lack of capacity or by a slow machine.
     if (problem)

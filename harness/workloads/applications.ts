@@ -17,7 +17,7 @@ import { sampleImageOf, replicated, sampleTemplateOf, versions } from './manifes
 import type { SimUser } from './user.ts'
 import { eitherBoolean, rarely, type WorkloadVerb, verb, type SimWorkload } from './workload.ts'
 
-export const collector = 'garbage-collector-controller'
+export const garbageCollectorName = 'garbage-collector-controller'
 export const indexes: readonly number[] = [0, 1, 2, 3]
 const names = ['a', 'a', 'a', 'b']
 const counts = [2, 0, 1, 3, 4] as const
@@ -77,7 +77,7 @@ const takeRevisionName: WorkloadVerb = verb({ index: indexes }, (user, { index }
 
 export const replicaSetsWorkload: SimWorkload = {
   name: 'replicasets',
-  controllers: ['replicaset-controller', collector],
+  controllers: ['replicaset-controller', garbageCollectorName],
   verbs: {
     create: verb(
       { name: names, replicas: counts, minReadySeconds: [0, 1] },
@@ -136,7 +136,7 @@ export const strategies: Readonly<Record<'surge' | 'shrink' | 'recreate', object
 
 export const deploymentsWorkload: SimWorkload = {
   name: 'deployments',
-  controllers: ['deployment-controller', 'replicaset-controller', collector],
+  controllers: ['deployment-controller', 'replicaset-controller', garbageCollectorName],
   verbs: {
     create: verb(
       {
@@ -223,7 +223,7 @@ export async function removeStuckRollouts(user: SimUser): Promise<void> {
 
 export const statefulSetsWorkload: SimWorkload = {
   name: 'statefulsets',
-  controllers: ['statefulset-controller', collector],
+  controllers: ['statefulset-controller', garbageCollectorName],
   verbs: {
     create: verb(
       {
@@ -257,7 +257,7 @@ export const statefulSetsWorkload: SimWorkload = {
 
 export const daemonSetsWorkload: SimWorkload = {
   name: 'daemonsets',
-  controllers: ['daemonset-controller', collector],
+  controllers: ['daemonset-controller', garbageCollectorName],
   verbs: {
     create: verb(
       { name: names, strategy: ['shrink', 'surge'], isSelective: eitherBoolean, minReadySeconds: [0, 1] },
@@ -289,7 +289,7 @@ export const jobsWorkload: SimWorkload = {
     'job-controller',
     'ttl-after-finished-controller',
     'pod-garbage-collector-controller',
-    collector,
+    garbageCollectorName,
   ],
   verbs: {
     create: verb(
@@ -355,7 +355,7 @@ export const jobsWorkload: SimWorkload = {
 /** A simulation begins at 00:00:52, so both schedules are first due during its faults. */
 export const cronJobsWorkload: SimWorkload = {
   name: 'cronjobs',
-  controllers: ['cronjob-controller', 'job-controller', collector],
+  controllers: ['cronjob-controller', 'job-controller', garbageCollectorName],
   verbs: {
     create: verb(
       {

@@ -7,7 +7,7 @@ import { configMaps } from '../../lib/api/core/config-map.ts'
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
 import type { OwnerReference } from '../../lib/api/types.ts'
 import { widgetDefinition, widgets } from '../../lib/client/model/widgets.ts'
-import { collector } from './applications.ts'
+import { garbageCollectorName } from './applications.ts'
 import { hold } from './manifests.ts'
 import type { SimUser } from './user.ts'
 import { eitherBoolean, rarely, verb, type SimWorkload } from './workload.ts'
@@ -24,7 +24,7 @@ const kindOf = (name: string) => (name === 'widget' ? widgets : anyKind(configMa
 
 export const customOwnersWorkload: SimWorkload = {
   name: 'custom-owners',
-  controllers: [collector],
+  controllers: [garbageCollectorName],
   verbs: {
     chain: verb(
       {

@@ -10,7 +10,7 @@ import { isNotFound } from '../../lib/api/meta/status.ts'
 import { serviceCIDRs } from '../../lib/api/networking/service-cidr.ts'
 import { priorityClasses } from '../../lib/api/scheduling/priority-class.ts'
 import { storageClasses } from '../../lib/api/storage/storage-class.ts'
-import { collector, deletePod, indexes, killContainerVerb, relabel, scaleVerb } from './applications.ts'
+import { garbageCollectorName, deletePod, indexes, killContainerVerb, relabel, scaleVerb } from './applications.ts'
 import { claimSpec, sampleImageOf, replicated, sampleTemplateOf, versions } from './manifests.ts'
 import { eitherBoolean, type WorkloadVerb, verb, type SimWorkload } from './workload.ts'
 
@@ -239,7 +239,7 @@ export const volumesWorkload: SimWorkload = {
     'persistentvolume-expander-controller',
     'persistentvolume-attach-detach-controller',
     'ephemeral-volume-controller',
-    collector,
+    garbageCollectorName,
   ],
   setUp: async (user) => {
     const provisioner = 'kubernetes.io/no-provisioner'
@@ -315,7 +315,7 @@ export const endpointsWorkload: SimWorkload = {
     'endpointslice-controller',
     'endpointslice-mirroring-controller',
     'service-cidr-controller',
-    collector,
+    garbageCollectorName,
   ],
   setUp: (user) => user.ensure(replicaSets, 'a', { spec: replicated('a', 2) }),
   verbs: {

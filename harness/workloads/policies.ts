@@ -11,7 +11,7 @@ import { formatApiTime } from '../../lib/api/meta/time.ts'
 import { podDisruptionBudgets } from '../../lib/api/policy/pod-disruption-budget.ts'
 import { clusterRoles } from '../../lib/api/rbac/cluster-role.ts'
 import type { OwnerReference } from '../../lib/api/types.ts'
-import { collector, deletePod, indexes, killContainerVerb, scaleVerb } from './applications.ts'
+import { garbageCollectorName, deletePod, indexes, killContainerVerb, scaleVerb } from './applications.ts'
 import { hold, replicated, sampleTemplateOf } from './manifests.ts'
 import { evict } from './requests.ts'
 import type { SimUser } from './user.ts'
@@ -32,7 +32,7 @@ function ownersOf(user: SimUser, list: string, self: string, blockOwnerDeletion:
 
 export const ownershipWorkload: SimWorkload = {
   name: 'ownership',
-  controllers: [collector],
+  controllers: [garbageCollectorName],
   verbs: {
     create: verb(
       { from: [0, 1, 2], owners: ownerLists, blocks: eitherBoolean, isHeld: rarely },

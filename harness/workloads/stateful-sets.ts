@@ -1,7 +1,7 @@
 /** What the simulation does to StatefulSets, beyond the verbs that also run on real clusters. */
 import { statefulSets } from '../../lib/api/apps/stateful-set.ts'
 import { pods } from '../../lib/api/core/pod.ts'
-import { collector, deletePod, remove, scaleVerb } from './applications.ts'
+import { garbageCollectorName, deletePod, remove, scaleVerb } from './applications.ts'
 import { claimSpec, replicated, sampleTemplateOf } from './manifests.ts'
 import { withVariants } from './variants/variant.ts'
 import { type WorkloadVerb, verb, type SimWorkload } from './workload.ts'
@@ -28,7 +28,7 @@ export const rolloutVerbs: Readonly<Record<string, WorkloadVerb>> = {
 /** The claims never bind and the pods stay pending, which is enough to create, keep and delete claims. */
 export const claimTemplatesWorkload: SimWorkload = {
   name: 'claim-templates',
-  controllers: ['statefulset-controller', 'persistentvolumeclaim-protection-controller', collector],
+  controllers: ['statefulset-controller', 'persistentvolumeclaim-protection-controller', garbageCollectorName],
   verbs: {
     create: verb({ replicas: [2, 1] }, (user, { replicas }) => {
       const volumeClaimTemplates = [{ metadata: { name: 'data' }, spec: claimSpec('absent') }]

@@ -323,7 +323,7 @@ export const faultKinds = {
   'full-store': { drivers: ['life'] },
   /** The stopped cluster's directory is moved, or copied if `keepsOld` is set. */
   'move-directory': { fields: { keepsOld: choiceParameter([false, true]) }, drivers: ['life'] },
-  /** The directory of the target, a member or a node, is put back from an older copy. */
+  /** The directory of the target, a member or a node, is reverted to an older copy. */
   'old-copy': { drivers: ['life'] },
   /** A webhook that fails closed has no pods, or a policy fails to evaluate. */
   'broken-admission': {

@@ -9,7 +9,7 @@ export interface Miss {
   readonly isMistake: boolean
 }
 
-/** `processes` are all those that have existed during the run. Without them, names are not checked. */
+/** `processes` lists every process that existed during the run. If it is omitted, any name is accepted. */
 export function missesOf(
   schedule: Schedule,
   injections: readonly Injection[],
@@ -18,13 +18,13 @@ export function missesOf(
   const injected = injections
     .filter(({ targets }) => targets.length > 0)
     .map(({ fault }) => describeFault(fault))
+  const isKnown = (name: string): boolean =>
+    processes === undefined || processes.includes(name) || targetRoles.includes(name)
   const misses = schedule
     .map((fault): Miss | undefined => {
-      const unknown = namesIn(fault).find(
-        (name) => !targetRoles.includes(name) && processes?.includes(name) === false,
-      )
+      const unknown = namesIn(fault).find((name) => !isKnown(name))
       if (unknown !== undefined) {
-        const message = `the faults that name ${unknown} hit nothing, because the processes are ${processes?.join(', ')}`
+        const message = `no process is named ${unknown}, so its faults hit nothing; the processes are ${processes?.join(', ')}`
         return { message, isMistake: true }
       }
       const at = injected.indexOf(describeFault(fault))
@@ -33,7 +33,8 @@ export function missesOf(
       return undefined
     })
     .filter(isDefined)
-  return [...new Map(misses.map((miss) => [miss.message, miss])).values()]
+  const distinctByMessage = new Map(misses.map((miss) => [miss.message, miss]))
+  return [...distinctByMessage.values()]
 }
 
 function namesIn(fault: Fault): readonly string[] {

@@ -18,7 +18,7 @@
  * Invariants:
  * - matchIndex < nextIndex.
  * - matchIndex never decreases within a term, because acknowledged entries are durable. The exception
- *   is a peer whose disk was put back from an older copy; see `hasLostEntries`.
+ *   is a peer whose disk was reverted to an older copy; see `hasLostEntries`.
  * - In `replicate`, exactly the entries matchIndex + 1 .. nextIndex - 1 are in flight.
  *
  * Source: Raft paper 5.3; the states are etcd-io/raft's (tracker/progress.go).

@@ -80,8 +80,10 @@ export class Section<Field extends string> {
   /** A duration of zero stands for the default, as in Go. */
   durationMs(field: Field): number | undefined {
     const text = this.text(field) ?? '0'
-    const ms = parseDuration(text) ?? -1
-    return ms < 0 ? this.refuse(field, `found "${text}", expected a duration such as 15s`) : ms || undefined
+    const ms = parseDuration(text)
+    if (ms === undefined || ms < 0)
+      return this.refuse(field, `found "${text}", expected a duration such as 15s`)
+    return ms === 0 ? undefined : ms
   }
 
   /** @throws Error if `names` has a duplicate */

@@ -1,6 +1,6 @@
 /**
  * Prefers nodes whose resources (by default CPU and memory) would be evenly utilized with the pod added.
- * Skips pods that request none of them, which would otherwise pile up on one node.
+ * Skips pods that request none of these resources. Such pods would otherwise pile up on one node.
  */
 import { amountOf } from '../cache/amounts.ts'
 import { maxNodeScore, type Plugin } from '../framework/extension-points.ts'

@@ -4,7 +4,7 @@
  */
 import { GrpcError, type GrpcChannel, grpcCodes } from '../../lib/platform/grpc.ts'
 import { MemberAddRequest, MemberAddResponse } from '../etcd-protocol/cluster.ts'
-import { authenticate, type SnapshotUser } from '../snapshot-file/snapshot-fetch.ts'
+import { authenticate, type StoreCredentials } from '../snapshot-file/snapshot-fetch.ts'
 
 /** The metadata key. Its value is the id of the member to replace, as 16 hex digits. */
 export const replacesKey = 'skedia-replaces'
@@ -12,7 +12,7 @@ export const replacesKey = 'skedia-replaces'
 const timeoutMs = 15_000
 
 export interface ReplacementResult {
-  readonly added: string
+  readonly addedId: string
   readonly members: readonly {
     readonly id: string
     readonly name: string
@@ -24,13 +24,13 @@ export interface ReplacementResult {
 export async function replaceMember(
   channel: GrpcChannel,
   options: {
-    readonly user: SnapshotUser | undefined
-    readonly remove: string
+    readonly user: StoreCredentials | undefined
+    readonly replacedId: string
     readonly peerUrls: readonly string[]
   },
 ): Promise<ReplacementResult> {
   const token = options.user && (await authenticate(channel, options.user))
-  const metadata = { [replacesKey]: options.remove, ...(token === undefined ? {} : { token }) }
+  const metadata = { [replacesKey]: options.replacedId, ...(token === undefined ? {} : { token }) }
   const request = MemberAddRequest.encode({ peerUrls: [...options.peerUrls], isLearner: true })
   const response = await channel.unary('/etcdserverpb.Cluster/MemberAdd', request, { metadata, timeoutMs })
   const { member, members } = MemberAddResponse.decode(response)
@@ -41,5 +41,5 @@ export async function replaceMember(
       maybeDelivered: true,
     })
   }
-  return { added: member.id, members }
+  return { addedId: member.id, members }
 }

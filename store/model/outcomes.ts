@@ -10,7 +10,8 @@ import { showResponse } from './text.ts'
 export function findMismatch(outcome: CommandOutcome | undefined, expected: Expected): string | undefined {
   const found = outcome?.ok ? showSuccess(outcome) : (outcome?.refusal.code ?? 'nothing')
   const code = /auth|user|role|permission/.test(found) && !outcome?.ok ? anyAuthError : found
-  if (typeof expected === 'string' ? expected === found : expected.includes(code)) return undefined
+  const isExpected = typeof expected === 'string' ? expected === found : expected.includes(code)
+  if (isExpected) return undefined
   return `returned\n      ${found}\n    instead of\n      ${typeof expected === 'string' ? expected : expected.join(' or ')}`
 }
 

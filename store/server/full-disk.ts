@@ -19,7 +19,7 @@ export class FullDisk {
    * Whether the other voters that have space form a quorum. Undefined until this member's disk is full and
    * the voters have answered.
    */
-  isDispensable: boolean | undefined
+  hasQuorumOfOthers: boolean | undefined
   readonly #log: Log
   readonly #replica: LocalReplica
   readonly #peers: PeerRequests
@@ -38,7 +38,7 @@ export class FullDisk {
 
   /** Call a few times a second. */
   tick(): void {
-    if (!this.#isFull) this.isDispensable = undefined
+    if (!this.#isFull) this.hasQuorumOfOthers = undefined
     if (!this.#isFull || this.#isAsking) return
     this.#isAsking = true
     void this.#ask()
@@ -61,8 +61,8 @@ export class FullDisk {
         }),
       )
     await Promise.all(voters.filter((id) => id !== raft.id).map(askOne))
-    this.isDispensable = 2 * withSpace.length > voters.length
-    if (this.isDispensable && this.#replica.isLeader && !this.#replica.isClosed)
+    this.hasQuorumOfOthers = 2 * withSpace.length > voters.length
+    if (this.hasQuorumOfOthers && this.#replica.isLeader && !this.#replica.isClosed)
       await raft.transferLeadership(withSpace[0])
   }
 }

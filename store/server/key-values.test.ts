@@ -42,7 +42,7 @@ async function fixture() {
   const operations = new KeyValueOperations(replica, {
     bulkWork: { add: () => {} },
     clock,
-    space: new StorageQuota(machine, limits, 'm1', { isDispensable: undefined }),
+    space: new StorageQuota(machine, limits, 'm1', { hasQuorumOfOthers: undefined }),
     alarms: { raiseNoSpace: (done) => done() },
     limits,
   })

@@ -80,14 +80,15 @@ export class MemberRemoved extends Error {
  * @throws DataDirectoryError, BackendError, NetworkError or a Raft error, each with recovery advice
  */
 export async function startStoreMember(host: Platform, config: StoreMemberConfig): Promise<StoreMember> {
-  // Apart from leases and tokens, all timers of a member concern liveness or upkeep, so the simulation may
-  // skip their idle time (docs/decisions/skipping-time.md).
+  // Use the liveness clock, which the simulation may fast-forward (docs/decisions/skipping-time.md). Only the
+  // timers of leases and tokens need the ordinary clock.
   const platform = withLivenessClock(host)
   const undo: Undo = []
   try {
     const lock = lockDataDirectory(platform.disk, config.dataDir)
     undo.push(() => lock.release())
-    return await serve(platform, config, { ...(await recover(platform, config, undo)), lock }, undo)
+    const recovered = await recover(platform, config, undo)
+    return await serve(platform, config, { ...recovered, lock }, undo)
   } catch (error) {
     for (const step of undo.reverse()) await step()
     throw error
@@ -153,7 +154,7 @@ async function serve(
   await raft.start(raftHandlers(platform, service, server, removal.resolve))
   const gate = new StartupGate()
   const ports = await openPorts({ platform, config, service, server, etcd, gate, observer })
-  const self = selfOf(config, { identity, client: ports.address })
+  const self = selfOf(config, identity, ports.address)
   const maintenance = new MemberMaintenance(platform, {
     replica: service.replica,
     operations: service.members,
@@ -184,8 +185,11 @@ async function serve(
     stall: () => stallOf(service, config),
     etcd: etcd.handle,
     inspect: { raft, machine, service },
-    transferLeadership: (to) =>
-      raft.transferLeadership(raft.status().confState.voters.find((voter) => voter === to)),
+    transferLeadership: (to) => {
+      // If `to` names no voter, the target is undefined, and Raft chooses the most up-to-date voter.
+      const target = raft.status().confState.voters.find((voter) => voter === to)
+      return raft.transferLeadership(target)
+    },
     removed: removal.promise.then(async (how) => {
       const error = new MemberRemoved({ name: identity.name, id, how })
       platform.log.error(error.message, { causeCode: error.code })
@@ -200,11 +204,13 @@ function stallOf({ replica, fullDisk }: StoreService, { dataDir }: StoreMemberCo
   const { raft } = replica
   if (replica.alarms().some(({ alarm, memberId }) => alarm === 'corrupt' && memberId === raft.id))
     return 'its data differs from that of other members'
-  const forked = [...raft.forkedPeers].filter((id) => !replica.hasLeader && id in raft.status().connectedMs)
+  const isConnected = (id: MemberId): boolean => id in raft.status().connectedMs
+  const forked = replica.hasLeader ? [] : [...raft.forkedPeers].filter(isConnected)
   if (forked.length > 0)
     return `its history differs from that of ${forked.map((id) => replica.nameOf(id)).join(' and ')}, so they cannot elect a leader together`
   if (replica.raft.disk !== 'working') return `the disk of ${dataDir} does not respond`
-  return fullDisk.isDispensable ? `the disk of ${dataDir} is full` : undefined
+  // A full disk counts as this member's stall only if the other voters can go on without this member.
+  return fullDisk.hasQuorumOfOthers ? `the disk of ${dataDir} is full` : undefined
 }
 
 function raftHandlers(
@@ -224,9 +230,9 @@ function raftHandlers(
     onForked: ({ index, leaderId }) =>
       log.error(
         `this member has stopped serving: its history differs from that of the leader ${replica.nameOf(leaderId)} from entry ${index} on, ` +
-          'probably because a member was put back from an older copy. Its data is kept, and may be the only copy of acknowledged writes. ' +
-          'To keep the other history, replace this member. To keep this one, stop all members and start this one with --force-new-cluster. ' +
-          'Then restart all clients that cache data. In a cluster of `skedia up`, follow `skedia status` instead',
+          'probably because a member was reverted to an older copy. Its data is kept, and may be the only copy of acknowledged writes. ' +
+          'To keep the other history, replace this member. To keep this member\'s history, stop all members and start this member with --force-new-cluster. ' +
+          'Then restart all clients that cache data. If `skedia up` manages the cluster, run `skedia status` and follow its advice instead',
       ),
   }
 }
@@ -270,13 +276,14 @@ function openPorts(parts: {
 /** Returns the record that this member publishes about itself. */
 function selfOf(
   config: StoreMemberConfig,
-  at: { readonly identity: MemberIdentity; readonly client: Address },
+  identity: MemberIdentity,
+  clientAddress: Address,
 ): MemberRecord {
   const url = (address: Address, tls: unknown) => formatUrl({ address, isTls: tls !== undefined })
   return {
-    id: at.identity.memberId,
+    id: identity.memberId,
     name: config.name,
     peerUrls: config.advertisePeerUrls ?? [url(peerAddressOf(config), config.peerTls)],
-    clientUrls: config.advertiseClientUrls ?? [url(config.advertiseClient ?? at.client, config.tls)],
+    clientUrls: config.advertiseClientUrls ?? [url(config.advertiseClient ?? clientAddress, config.tls)],
   }
 }

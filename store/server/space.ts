@@ -26,7 +26,7 @@ export class StorageQuota {
   readonly #machine: Pick<StoreMachine, 'state' | 'backend'>
   readonly #limits: SpaceLimits
   readonly #memberName: string
-  readonly #disk: Pick<FullDisk, 'isDispensable'>
+  readonly #disk: Pick<FullDisk, 'hasQuorumOfOthers'>
   /** The store's size when a put was rejected. The alarm stays until the size drops below it. */
   #refusedAtBytes: number | undefined
 
@@ -34,7 +34,7 @@ export class StorageQuota {
     machine: Pick<StoreMachine, 'state' | 'backend'>,
     limits: SpaceLimits,
     memberName: string,
-    disk: Pick<FullDisk, 'isDispensable'>,
+    disk: Pick<FullDisk, 'hasQuorumOfOthers'>,
   ) {
     this.#disk = disk
     this.#machine = machine
@@ -49,13 +49,13 @@ export class StorageQuota {
   /** Checks that a request of `putBytes` fits. @throws StoreError `no-space`, `too-many-requests` */
   check(putBytes: number): void {
     const { isFull, pendingBytes } = this.#machine.backend.status()
-    if (!this.#disk.isDispensable && pendingBytes > this.#limits.backendBytesMax) {
+    if (!this.#disk.hasQuorumOfOthers && pendingBytes > this.#limits.backendBytesMax) {
       throw new StoreError(
         'too-many-requests',
         `the disk of member ${this.#memberName} is behind by ${pendingBytes} bytes; try again later`,
       )
     }
-    if (isFull && !this.#disk.isDispensable) {
+    if (isFull && !this.#disk.hasQuorumOfOthers) {
       throw new StoreError(
         'no-space',
         `the disk of member ${this.#memberName} is full: writes are rejected, but reads still work`,
@@ -78,12 +78,12 @@ export class StorageQuota {
   /** Whether even the smallest put would be rejected. */
   get isExhausted(): boolean {
     const { quotaBytes } = this.#limits
-    return (quotaBytes > 0 && this.#sizeBytes >= quotaBytes) || this.#disk.isDispensable === false
+    return (quotaBytes > 0 && this.#sizeBytes >= quotaBytes) || this.#disk.hasQuorumOfOthers === false
   }
 
   /** Whether the alarm can be cleared. */
   get hasRecovered(): boolean {
-    return this.#isBelow && (!this.#machine.backend.status().isFull || this.#disk.isDispensable === true)
+    return this.#isBelow && (!this.#machine.backend.status().isFull || this.#disk.hasQuorumOfOthers === true)
   }
 
   get #isBelow(): boolean {

@@ -6,7 +6,7 @@ import { Empty } from '../etcd-protocol/header.ts'
 import { SnapshotResponse } from '../etcd-protocol/maintenance.ts'
 
 /** Credentials, required if auth is enabled. */
-export interface SnapshotUser {
+export interface StoreCredentials {
   readonly name: string
   readonly password: string
 }
@@ -29,7 +29,7 @@ const authenticateTimeoutMs = 10_000
  */
 export async function fetchSnapshot(
   channel: GrpcChannel,
-  options: { readonly user: SnapshotUser | undefined; readonly write: (bytes: Uint8Array) => void },
+  options: { readonly user: StoreCredentials | undefined; readonly write: (bytes: Uint8Array) => void },
 ): Promise<number> {
   const { user, write } = options
   const token = user === undefined ? undefined : await authenticate(channel, user)
@@ -62,7 +62,7 @@ export async function fetchSnapshot(
 }
 
 /** Returns an auth token. @throws GrpcError */
-export async function authenticate(channel: GrpcChannel, { name, password }: SnapshotUser): Promise<string> {
+export async function authenticate(channel: GrpcChannel, { name, password }: StoreCredentials): Promise<string> {
   const request = AuthenticateRequest.encode({ name, password })
   const response = await channel.unary('/etcdserverpb.Auth/Authenticate', request, {
     timeoutMs: authenticateTimeoutMs,

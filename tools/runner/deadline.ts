@@ -55,6 +55,9 @@ export function cpuSecondsOf(root: number | undefined): number {
     })
     .filter(isDefined)
   const tree = new Set(all.filter(({ pid }) => pid === root))
-  for (const { pid } of tree) for (const other of all) if (other.parent === pid) tree.add(other)
+  // A loop over a Set also visits the entries that are added during the loop.
+  for (const { pid } of tree) {
+    for (const other of all) if (other.parent === pid) tree.add(other)
+  }
   return [...tree].flatMap(({ ticks }) => ticks).reduce((sum, one) => sum + one, 0) / ticksPerSecond
 }

@@ -1,4 +1,4 @@
-/** What a test depends on, according to the built modules. They no longer contain the imports of types. */
+/** Finds a test's dependencies in the compiled JavaScript, so type-only imports are ignored. */
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
@@ -12,10 +12,16 @@ interface Module {
 
 const modules = new Map<string, Module>()
 
-/** The given source files, and those that they import or start, directly or not. */
+/** Matches a quoted path that is relative, such as `./a.js`, or that begins with the build's directory. */
+const modulePathPattern = /"(?:(\.\.?\/[\w./-]+)|dist\/([\w./-]+))\.js"/g
+
+/** The given source files, and every file that they import or spawn, transitively. */
 export function dependenciesOf(paths: readonly string[]): ReadonlySet<string> {
   const found = new Set(paths)
-  for (const path of found) for (const imported of moduleAt(path).imports) found.add(imported)
+  // A loop over a Set also visits the entries that are added during the loop.
+  for (const path of found) {
+    for (const imported of moduleAt(path).imports) found.add(imported)
+  }
   return found
 }
 
@@ -25,8 +31,8 @@ export function dependenciesOf(paths: readonly string[]): ReadonlySet<string> {
  */
 export function isAffected(test: string, changed: readonly string[]): boolean {
   const used = dependenciesOf([test])
-  const isBeside = (data: string): boolean => [...used].some((path) => data.startsWith(`${dirname(path)}/`))
-  return changed.some((path) => used.has(path) || (!/\.(ts|md)$/.test(path) && isBeside(path)))
+  const isUnderDependencyDir = (dataPath: string): boolean => [...used].some((path) => dataPath.startsWith(`${dirname(path)}/`))
+  return changed.some((path) => used.has(path) || (!/\.(ts|md)$/.test(path) && isUnderDependencyDir(path)))
 }
 
 /** How far the build must go before these files can run. */
@@ -44,12 +50,12 @@ function moduleAt(path: string): Module {
 function readModule(path: string): Module {
   const built = `dist/${path.replace(/\.ts$/, '.js')}`
   const code = built.endsWith('.js') && existsSync(built) ? readFileSync(built, 'utf8') : ''
-  const imports = [...code.matchAll(/"(?:(\.\.?\/[\w./-]+)|dist\/([\w./-]+))\.js"/g)].map(
+  const imports = [...code.matchAll(modulePathPattern)].map(
     ([, relative, fromRoot]) => `${relative === undefined ? fromRoot : join(dirname(path), relative)}.ts`,
   )
-  if (/"pack"|npm pack/.test(code)) return { imports, stage: 'package' }
-  return {
-    imports,
-    stage: /bin\/skedia\.js|dist\/bundle\/[\w$]|examples\//.test(code) ? 'bundle' : 'modules',
-  }
+  const runsNpmPack = /"pack"|npm pack/.test(code)
+  if (runsNpmPack) return { imports, stage: 'package' }
+  // The CLI's entry point and the examples load the bundle.
+  const needsBundle = /bin\/skedia\.js|dist\/bundle\/[\w$]|examples\//.test(code)
+  return { imports, stage: needsBundle ? 'bundle' : 'modules' }
 }

@@ -33,20 +33,20 @@ export interface LevelState {
 }
 
 const durationBuckets = [0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30]
-const both = ['priority_level', 'flow_schema']
+const commonLabels = ['priority_level', 'flow_schema']
 /** The window of `apiserver_current_inflight_requests`. */
 const peakMs = 1000
 
 export function observeFlows(clock: Clock, metrics: Metrics): FlowObserver {
   const counter = (name: string, help: string, labels: readonly string[] = []) =>
-    metrics.counter({ name: `apiserver_flowcontrol_${name}`, help, labels: [...both, ...labels] })
+    metrics.counter({ name: `apiserver_flowcontrol_${name}`, help, labels: [...commonLabels, ...labels] })
   const histogram = (
     name: string,
     help: string,
     buckets: readonly number[],
     labels: readonly string[] = [],
   ) =>
-    metrics.histogram({ name: `apiserver_flowcontrol_${name}`, help, buckets, labels: [...both, ...labels] })
+    metrics.histogram({ name: `apiserver_flowcontrol_${name}`, help, buckets, labels: [...commonLabels, ...labels] })
   const dispatched = counter('dispatched_requests_total', 'Requests dispatched.')
   const rejected = counter('rejected_requests_total', 'Requests rejected, by reason.', ['reason'])
   const lengths = histogram(
@@ -133,17 +133,17 @@ class Peak {
   }
 
   add(change: number): void {
-    this.#turn()
+    this.#advanceWindow()
     this.#value += change
     this.#highest = Math.max(this.#highest, this.#value)
   }
 
   read(): number {
-    this.#turn()
+    this.#advanceWindow()
     return Math.max(this.#highest, this.#highestBefore)
   }
 
-  #turn(): void {
+  #advanceWindow(): void {
     const nowMs = this.#clock.monotonicMs()
     const passedMs = nowMs - this.#sinceMs
     if (passedMs < peakMs) return

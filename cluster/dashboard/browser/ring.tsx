@@ -67,7 +67,7 @@ export function Ring(props: {
         onPointerCancel={() => setStroke(undefined)}
       >
         {links.map((link) => (
-          <LinkLine link={link} isAimedAt={crossed.includes(link)} send={send} />
+          <LinkLine link={link} isCrossedByDrag={crossed.includes(link)} send={send} />
         ))}
         {links
           .flatMap((link) => [link, reversed(link)])
@@ -126,7 +126,7 @@ function asButton(label: string, press: () => void) {
 
 function LinkLine(props: {
   readonly link: Link
-  readonly isAimedAt: boolean
+  readonly isCrossedByDrag: boolean
   readonly send: SendCommand
 }): VNode {
   const { target, peer, isCut, isBlocked } = props.link
@@ -134,7 +134,7 @@ function LinkLine(props: {
   const label = `${isCut ? 'Restore' : 'Cut'} the link between ${target} and ${peer}`
   return (
     <g
-      class={`link ${isBlocked || props.isAimedAt ? 'cut' : ''}`}
+      class={`link ${isBlocked || props.isCrossedByDrag ? 'cut' : ''}`}
       transform={along(props.link)}
       {...asButton(label, () => props.send({ action: isCut ? 'heal-link' : 'cut-link', target, peer }))}
     >

@@ -52,7 +52,8 @@ export async function planRecovery(managed: ManagedCluster): Promise<RecoveryPla
   const members = observations.filter(({ view }) => view.kind === 'store')
   const { majority, verdict, responding } = diagnoseQuorum(members)
   // On one machine the observations are current, even if a leader has not yet noticed that it is alone.
-  if (cluster.machine === undefined ? responding >= majority : verdict === 'electing') {
+  const isMajorityRunning = cluster.machine === undefined ? responding >= majority : verdict === 'electing'
+  if (isMajorityRunning) {
     const running = members.filter((one) => memberStatusOf(one) && !one.isCut).map(({ view }) => view.name)
     requireNoObstacle(
       'cannot recover the store while a majority of members is running',

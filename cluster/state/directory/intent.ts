@@ -5,13 +5,13 @@
 import type { ClusterSettings, MachineRecord } from '../../definition/cluster-file.ts'
 import type { RotationGoal } from '../../definition/rotation-goal.ts'
 
-/** Returns the running cluster to the backup at `path`. */
+/** Resets the running cluster to the backup at `path`. */
 export interface Reset {
   readonly kind: 'reset'
   readonly path: string
   /** Where the replaced state is saved. Release 0.4.0 saved none. */
   readonly undoPath?: string
-  /** Describes the backup if it is another cluster's. */
+  /** Set only if the backup was taken from another cluster: that cluster's name and creation time. */
   readonly origin?: string | undefined
 }
 
@@ -23,7 +23,7 @@ export interface KeyRotation extends Omit<RotationGoal, 'stage'> {
   readonly kind: 'rotation'
 }
 
-/** A change to a running cluster. `aside` is the directory for data that it retires. */
+/** A change to a running cluster. `aside` is the directory to which data that is no longer used is moved. */
 export type ChangeIntent =
   | Reset
   | KeyRotation
@@ -43,7 +43,7 @@ export type ChangeIntent =
   | { readonly kind: 'address change' }
   | {
       readonly kind: 'certificate renewal'
-      /** The processes that read the certificates only at startup. */
+      /** The processes to restart, because they read the certificates only at startup. */
       readonly users: readonly string[]
       /** A certificate has stopped working, so the store may be out of reach. */
       readonly isUrgent: boolean
@@ -53,8 +53,9 @@ export type ChangeIntent =
 export interface Rebuild {
   readonly kind: 'rebuild'
   readonly cause: 'recover' | 'restore' | 'join'
+  /** The directory to which the old data is moved. */
   readonly aside: string
-  /** The processes that the rebuild stops, and starts again if it is undone. */
+  /** The processes to stop for the rebuild. They are restarted if the rebuild is undone. */
   readonly running: readonly string[]
 }
 
@@ -69,7 +70,10 @@ export function isChange(intent: Intent): intent is ChangeIntent {
   return intent.kind !== 'rebuild' && intent.kind !== 'upgrade'
 }
 
-/** A new intent replaces an unfinished one with the same subject. */
+/**
+ * Returns what the intent acts on, such as a member's name. A new intent replaces an unfinished one with the
+ * same subject.
+ */
 export function intentSubjectOf(intent: Intent): string {
   if ('name' in intent) return intent.name
   return intent.kind === 'machine remove' ? `machine ${intent.machine.number}` : intent.kind

@@ -1,6 +1,6 @@
 /**
- * The store writes of a `WriteProbe`. Each write has its own key, whose version shows how many times the
- * write was applied.
+ * The writes that a `WriteProbe` sends to the store. Each write has its own key, whose version shows how
+ * many times the write was applied.
  */
 import type { StoredWrite } from '../../../lib/faults/progress/write-record.ts'
 import type { StoreCallOptions, RangeResponse, StoreClient } from '../../../store/client/index.ts'

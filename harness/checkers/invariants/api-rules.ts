@@ -21,7 +21,7 @@ import {
   onUpdate,
   type ReadProblem,
   type SafetyRule,
-  unless,
+  problemIf, unless,
   type ComponentView,
 } from './invariant.ts'
 
@@ -30,8 +30,8 @@ export const apiRules: Readonly<Record<string, readonly SafetyRule[]>> = {
   'object identity': [{ kind: undefined, check: identityProblem }],
   'single binding': [
     onUpdate(pods, ({ spec: before }, { spec: after }) =>
-      unless(
-        !before.nodeName || before.nodeName === after.nodeName,
+      problemIf(
+        before.nodeName && before.nodeName !== after.nodeName,
         `was moved from node ${before.nodeName}`,
       ),
     ),
@@ -54,7 +54,7 @@ export const apiRules: Readonly<Record<string, readonly SafetyRule[]>> = {
       const isEvicted = causes.length > 0 && causes.every(({ subresource }) => subresource === 'eviction')
       if (!isEvicted || pod.status.phase !== 'Running' || !isPodReady(pod)) return undefined
       const createdAt = view.objects.history(pods, key).findLast(({ before }) => !before)?.revision ?? 0
-      const budgets = view.lasting(podDisruptionBudgets, pod.metadata.namespace, ({ spec }) =>
+      const budgets = view.matchingInEveryRecentState(podDisruptionBudgets, pod.metadata.namespace, ({ spec }) =>
         matchesLabels(labelSelectorFrom(spec.selector), pod.metadata.labels),
       )
       const isCharged = view.objects.changesOf(podDisruptionBudgets).some((change) => {
@@ -91,7 +91,7 @@ function identityProblem(
     const isReused = objects
       .history(kind, key)
       .some((each) => each.revision < revision && each.after?.metadata.uid === uid)
-    return unless(!isReused, 'was created with the uid of an earlier object')
+    return problemIf(isReused, 'was created with the uid of an earlier object')
   }
   return (
     unless(before.metadata.uid === uid, 'changed its uid') ??

@@ -26,7 +26,7 @@ import {
   type ReadProblem,
   removesFinalizer,
   changeTermOf,
-  unless,
+  problemIf, unless,
   type ComponentView,
 } from './invariant.ts'
 import { expectedFailureAction, parseIndexList, outcomeProblem, finishedPodCount } from './job-policies.ts'
@@ -73,12 +73,10 @@ function countingProblem(before: Job, after: Job, view: ComponentView): ReadProb
       'has forgotten a finished pod',
     ) ??
     (isEnding(before) ? undefined : outcomeProblem(after, ever, view)) ??
-    unless(!has(after, 'Complete') || has(after, 'SuccessCriteriaMet'), 'is complete too early') ??
-    unless(!has(after, 'Failed') || has(after, 'FailureTarget'), 'has failed too early') ??
-    unless(
-      !isFinished(before) ||
-        (has(before, 'Complete') === has(after, 'Complete') &&
-          has(before, 'Failed') === has(after, 'Failed')),
+    problemIf(has(after, 'Complete') && !has(after, 'SuccessCriteriaMet'), 'is complete too early') ??
+    problemIf(has(after, 'Failed') && !has(after, 'FailureTarget'), 'has failed too early') ??
+    problemIf(
+      isFinished(before) && (has(before, 'Complete') !== has(after, 'Complete') || has(before, 'Failed') !== has(after, 'Failed')),
       'changed its outcome',
     )
   )
@@ -88,7 +86,7 @@ function countingProblem(before: Job, after: Job, view: ComponentView): ReadProb
 function activeMaxOf(job: Job, view: ComponentView): number {
   const { parallelism, completions, podReplacementPolicy } = job.spec
   const succeeded = finishedPodCount(job, 'succeeded')
-  const terminating = view.lasting(
+  const terminating = view.matchingInEveryRecentState(
     pods,
     job.metadata.namespace,
     (pod) =>
@@ -124,7 +122,7 @@ export const jobInvariant: ControllerInvariant = {
     onUpdate(
       jobs,
       (before, after, view) =>
-        unless(!isExternal(after), 'is managed by another controller') ??
+        problemIf(isExternal(after), 'is managed by another controller') ??
         countingProblem(before, after, view),
     ),
     on(pods, (change, view) => {
@@ -148,7 +146,7 @@ export const jobInvariant: ControllerInvariant = {
       return unless(isRecorded || !isLive(pod), `lost its finalizer before it was recorded as ${outcome}`)
     }),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(
       objects.list(jobs).filter((job) => isLive(job) && !isExternal(job)),
       (job) =>
@@ -159,7 +157,7 @@ export const jobInvariant: ControllerInvariant = {
         ),
     ) ??
     firstProblem(objects.list(pods), (pod) =>
-      unless(!isPodTerminal(pod) || !pod.metadata.finalizers?.includes(tracking), 'is still tracked'),
+      problemIf(isPodTerminal(pod) && pod.metadata.finalizers?.includes(tracking), 'is still tracked'),
     ),
 }
 
@@ -189,7 +187,7 @@ export const ttlAfterFinishedInvariant: ControllerInvariant = {
   safety: [
     onDelete(jobs, (job, { wallMs }) => unless(expiryMs(job) <= wallMs, 'was deleted before it expired')),
   ],
-  findWork: (objects, wallMs) =>
+  findPendingWork: (objects, wallMs) =>
     firstProblem(objects.list(jobs), (job) =>
       unless(expiryMs(job) > wallMs + minuteMs, 'has expired or is about to'),
     ),
@@ -220,12 +218,12 @@ export const cronJobInvariant: ControllerInvariant = {
         .changesOf(cronJobs)
         .find(({ after }) => after && isControlledBy(job, after) && lastRunMs(after) >= scheduledMsOf(job))
       const isKnown = record && [record, change].every((each) => view.isKnown(each, changeTermOf(change)))
-      return unless(!isKnown, 'repeats a run that its leader has recorded')
+      return problemIf(isKnown, 'repeats a run that its leader has recorded')
     }),
     onCreate(jobs, (job, view) => {
       const dueMs = scheduledMsOf(job)
       const owners = view.owners(cronJobs, job).filter((each) => isLive(each) && !each.spec.suspend)
-      const running = view.lasting(
+      const running = view.matchingInEveryRecentState(
         jobs,
         job.metadata.namespace,
         (each) => controllerOf(each)?.uid === controllerOf(job)?.uid && !isFinished(each),
@@ -271,15 +269,15 @@ export const cronJobInvariant: ControllerInvariant = {
       return (
         unless(lastRunMs(after) >= lastRunMs(before), 'went back to an earlier run') ??
         firstProblem(objects.list(jobs, after.metadata.namespace), (job) =>
-          unless(
-            !lists(before, job) || lists(after, job) || isFinished(job) || !isLive(job),
+          problemIf(
+            lists(before, job) && !lists(after, job) && !isFinished(job) && isLive(job),
             'still runs, but is no longer listed as active',
           ),
         )
       )
     }),
   ],
-  findWork: (objects, wallMs) =>
+  findPendingWork: (objects, wallMs) =>
     firstProblem(objects.list(cronJobs), (cronJob) => {
       const dueMs = dueTimesMs(cronJob).at(-1) ?? 0
       const hasRun = objects.history(jobs, `${keyOf(cronJob)}-${dueMs / minuteMs}`).length > 0
@@ -296,7 +294,7 @@ export const cronJobInvariant: ControllerInvariant = {
           cronJob.spec.suspend || dueMs === 0 || isMissed || (hasRun && lastRunMs(cronJob) === dueMs),
           'has a run that is due',
         ) ??
-        unless(!cronJob.status.active?.length, 'has an active Job')
+        problemIf(cronJob.status.active?.length, 'has an active Job')
       )
     }),
 }

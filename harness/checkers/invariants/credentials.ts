@@ -20,7 +20,7 @@ import type {
 } from '../../../lib/api/persisted.ts'
 import { clusterRoles } from '../../../lib/api/rbac/cluster-role.ts'
 import type { ApiObject } from '../../../lib/client/index.ts'
-import { firstProblem, type ControllerInvariant, on, onDelete, onUpdate, unless } from './invariant.ts'
+import { firstProblem, type ControllerInvariant, on, onDelete, onUpdate, problemIf, unless } from './invariant.ts'
 
 const hourMs = 3_600_000
 const accountType = 'kubernetes.io/service-account-token'
@@ -58,7 +58,7 @@ export const accountTokenInvariant: ControllerInvariant = {
       )
     }),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(
       objects.list(secrets).filter(({ type }) => type === accountType),
       (secret) =>
@@ -99,7 +99,7 @@ export const tokenCleanerInvariant: ControllerInvariant = {
       unless(expiryMs(secret) <= view.wallMs, 'was deleted before it expired'),
     ),
   ],
-  findWork: (objects, wallMs) =>
+  findPendingWork: (objects, wallMs) =>
     firstProblem(objects.list(secrets), (secret) =>
       unless(expiryMs(secret) > wallMs + 60_000, 'has expired or is about to'),
     ),
@@ -119,11 +119,11 @@ export const bootstrapSignerInvariant: ControllerInvariant = {
       )
     }),
   ],
-  findWork: (objects) => {
+  findPendingWork: (objects) => {
     const map = objects.get(configMaps, 'kube-public/cluster-info')
     const ids = objects.list(secrets, 'kube-system').map(tokenIdOf)
-    return unless(
-      !map || deepEqual(signersOf(map).sort(), ids.sort()),
+    return problemIf(
+      map && !deepEqual(signersOf(map).sort(), ids.sort()),
       'cluster-info has the wrong signatures',
     )
   },
@@ -144,7 +144,7 @@ export const certificateApprovalInvariant: ControllerInvariant = {
       ),
     ),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(certificateSigningRequests), (request) =>
       unless(
         request.spec.signerName !== kubeletSigner || has(request, 'Approved') || has(request, 'Denied'),
@@ -164,7 +164,7 @@ export const certificateSigningInvariant: ControllerInvariant = {
       ),
     ),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(certificateSigningRequests), (request) => {
       const { signerName, usages } = request.spec
       const isDue = has(request, 'Approved') && signerName.startsWith('kubernetes.io/')
@@ -211,7 +211,7 @@ export const aggregationInvariant: ControllerInvariant = {
       )
     }),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(
       objects.list(clusterRoles).filter((role) => role.aggregationRule),
       (role) =>
@@ -229,7 +229,7 @@ export const policyStatusInvariant: ControllerInvariant = {
       unless(deepEqual(before.spec, after.spec), 'has another spec'),
     ),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(validatingAdmissionPolicies), ({ metadata, status }) =>
       unless(status?.observedGeneration === metadata.generation, 'has an outdated status'),
     ),

@@ -30,7 +30,7 @@ import {
   ownedBy,
   type ReadProblem,
   changeTermOf,
-  unless,
+  problemIf, unless,
   type ComponentView,
 } from './invariant.ts'
 import {
@@ -166,7 +166,7 @@ function availabilityProblem(pod: Pod, view: ComponentView, change: ObjectChange
   const isUnserved = ({ isWanted, pods: here }: Daemons): boolean =>
     isWanted && !here.some((each) => !deleted.has(each.metadata.uid) && mayBeAvailable(each, versions, view))
   if (versions.every(surgeOf))
-    return unless(!isUnserved(own), 'was the only available pod on its node, despite maxSurge')
+    return problemIf(isUnserved(own), 'was the only available pod on its node, despite maxSurge')
   // Excuse a node with two pods: Kubernetes keeps the older one, whether or not that one is available.
   if (countUids(own.pods) > 1) return undefined
   const count = [...daemons.values()].filter(isUnserved).length
@@ -253,9 +253,8 @@ export const daemonSetInvariant: ControllerInvariant = {
           'was deleted, although it is wanted and up to date',
         ) ??
         // With maxSurge, an available pod stays until it is replaced, unless its node takes no new pod.
-        unless(
-          !isAvailable ||
-            versions.some(
+        problemIf(
+          isAvailable && !versions.some(
               (set) => surgeOf(set) === 0 || states.some((node) => !isEligible(set, node, ['NoSchedule'])),
             ),
           'was deleted before it had a replacement',
@@ -263,7 +262,7 @@ export const daemonSetInvariant: ControllerInvariant = {
       )
     }),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(daemonSets).filter(isLive), (set) => {
       const owned = podsOf(objects, set)
       const wanted = objects.list(nodes).filter((node) => isEligible(set, node, ['NoSchedule', 'NoExecute']))

@@ -93,7 +93,7 @@ function scalingProblem(view: ComponentView, set: ReplicaSet, previous: ReplicaS
     const rivals = before > 0 ? sets.filter((each) => wantedImage(each) !== wantedImage(set)) : old
     // A rollout also waits for terminating pods, whose containers still run.
     const running = view
-      .lasting(pods, namespace, (pod) => (before > 0 ? isPodActive(pod) : !isPodTerminal(pod)))
+      .matchingInEveryRecentState(pods, namespace, (pod) => (before > 0 ? isPodActive(pod) : !isPodTerminal(pod)))
       .filter((pod) => rivals.some(({ metadata }) => metadata.uid === controllerOf(pod)?.uid))
     return unless(
       !isGrowing || sum(rivals.map(desiredReplicasOf)) + running.length === 0,
@@ -144,7 +144,7 @@ function oldSetCountMax(deployment: Deployment, view: ComponentView): number {
   const { namespace, uid } = deployment.metadata
   const isCurrent = (set: ReplicaSet): boolean =>
     controllerOf(set)?.uid === uid && wantedImage(set) === wantedImage(deployment)
-  const hasCurrent = view.lasting(replicaSets, namespace, isCurrent).length > 0
+  const hasCurrent = view.matchingInEveryRecentState(replicaSets, namespace, isCurrent).length > 0
   return countUids(ownedBy(view.all(replicaSets, namespace), uid)) - Number(hasCurrent)
 }
 
@@ -162,7 +162,7 @@ export const deploymentInvariant: ControllerInvariant = {
       const isWanted = view
         .owners(deployments, set)
         .some((each) => isLive(each) && !each.spec.paused && wantedImage(each) === wantedImage(set))
-      const twins = view.lasting(
+      const twins = view.matchingInEveryRecentState(
         replicaSets,
         set.metadata.namespace,
         (each) =>
@@ -211,7 +211,7 @@ export const deploymentInvariant: ControllerInvariant = {
       )
     }),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(deployments).filter(isLive), (deployment) => {
       const { metadata, spec, status } = deployment
       if (spec.paused)

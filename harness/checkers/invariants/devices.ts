@@ -16,7 +16,7 @@ import {
   onDelete,
   onUpdate,
   type SafetyRule,
-  unless,
+  problemIf, unless,
   type ComponentView,
 } from './invariant.ts'
 
@@ -40,7 +40,7 @@ export const allocationRules: readonly SafetyRule[] = [
     const twice = devicesOf(after).find(
       (device) => !devicesOf(before).includes(device) && held.indexOf(device) !== held.lastIndexOf(device),
     )
-    return unless(!twice, `was allocated ${twice}, which is already allocated`)
+    return problemIf(twice, `was allocated ${twice}, which is already allocated`)
   }),
   onUpdate(pods, (before, after, view) => {
     if (before.spec.nodeName === after.spec.nodeName) return undefined
@@ -51,7 +51,7 @@ export const allocationRules: readonly SafetyRule[] = [
           .states(resourceClaims, namespace, name)
           .some((claim) => claim && consumersOf(claim).some((one) => one.uid === uid)),
     )
-    return unless(!unreserved, `was bound without a reservation of the claim ${unreserved}`)
+    return problemIf(unreserved, `was bound without a reservation of the claim ${unreserved}`)
   }),
 ]
 
@@ -69,10 +69,10 @@ export const resourceClaimInvariant: ControllerInvariant = {
             consumersOf(before).some(({ uid }) => uid === pod.metadata.uid) &&
             !(consumersOf(after).some(({ uid }) => uid === pod.metadata.uid) && after.status.allocation),
         )
-      return unless(!user, `was taken from the running pod ${user?.metadata.name}`)
+      return problemIf(user, `was taken from the running pod ${user?.metadata.name}`)
     }),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(resourceClaims), (claim) => {
       const uids = new Set(objects.list(pods).map(({ metadata }) => metadata.uid))
       return (
@@ -80,7 +80,7 @@ export const resourceClaimInvariant: ControllerInvariant = {
           consumersOf(claim).every(({ uid }) => uids.has(uid)),
           'is reserved for a deleted pod',
         ) ??
-        unless(!claim.status.allocation || consumersOf(claim).length > 0, 'holds devices for no pod') ??
+        problemIf(claim.status.allocation && consumersOf(claim).length === 0, 'holds devices for no pod') ??
         unless(isLive(claim) || consumersOf(claim).length > 0, 'is terminating, although no pod uses it')
       )
     }),

@@ -42,7 +42,7 @@ export interface ControllerInvariant {
   /** Checked on each call of a storage driver when it is sent, because no change in the log records it. */
   readonly checkCall?: (method: unknown, request: unknown, view: ComponentView) => ReadProblem
   /** Describes what the component has yet to do. After the faults, a run waits until nothing is left. */
-  readonly findWork?: (objects: ObjectLog, wallMs: number) => ReadProblem
+  readonly findPendingWork?: (objects: ObjectLog, wallMs: number) => ReadProblem
 }
 
 export function on<T extends ApiObject>(
@@ -110,6 +110,11 @@ export function removesFinalizer({ before, after }: ObjectChange<ApiObject>, fin
     Boolean(before?.metadata.finalizers?.includes(finalizer)) &&
     !after?.metadata.finalizers?.includes(finalizer)
   )
+}
+
+/** Returns `problem` if the condition holds. */
+export function problemIf(condition: unknown, problem: string): ReadProblem {
+  return condition ? problem : undefined
 }
 
 /** Returns `problem` unless the condition holds. */
@@ -212,7 +217,7 @@ export class ComponentView {
   }
 
   /** The objects that have existed and satisfied `holds` in every recent state. */
-  lasting<T extends ApiObject>(
+  matchingInEveryRecentState<T extends ApiObject>(
     kind: Storage<T>,
     namespace: string | undefined,
     holds: (object: LoggedObject<T>) => unknown,

@@ -2,7 +2,7 @@
 import { isConditionTrue } from '../../../lib/api/meta/conditions.ts'
 import { parseApiTime } from '../../../lib/api/meta/time.ts'
 import type { Job, Pod } from '../../../lib/api/persisted.ts'
-import { countUids, isLive, type ReadProblem, unless, type ComponentView } from './invariant.ts'
+import { countUids, isLive, type ReadProblem, problemIf, unless, type ComponentView } from './invariant.ts'
 
 export function finishedPodCount({ status }: Job, outcome: 'succeeded' | 'failed'): number {
   return (status[outcome] ?? 0) + (status.uncountedTerminatedPods?.[outcome]?.length ?? 0)
@@ -59,7 +59,7 @@ export function outcomeProblem(job: Job, ever: readonly Pod[], view: ComponentVi
     return 'goes on despite its activeDeadlineSeconds'
   if (reason === undefined) {
     const missed = Object.keys(evident).find((each) => evident[each])
-    return unless(!missed, `goes on despite ${missed}`) ?? failurePolicyProblem(job, ever)
+    return problemIf(missed, `goes on despite ${missed}`) ?? failurePolicyProblem(job, ever)
   }
   const others: typeof evident = {
     BackoffLimitExceeded:
@@ -94,7 +94,7 @@ function failurePolicyProblem(job: Job, ever: readonly Pod[]): ReadProblem {
     )
   })
   return (
-    unless(!miscounted, `counts the pod ${miscounted} against its podFailurePolicy`) ??
+    problemIf(miscounted, `counts the pod ${miscounted} against its podFailurePolicy`) ??
     unless(premature === undefined, `gave up the index ${premature} too early`)
   )
 }

@@ -17,7 +17,7 @@ import {
   on,
   onUpdate,
   type ReadProblem,
-  unless,
+  problemIf, unless,
   type ComponentView,
 } from './invariant.ts'
 import { hasKubelet, hasUsableClaims } from './nodes.ts'
@@ -29,22 +29,21 @@ function statusProblem(before: Pod, after: Pod): ReadProblem {
   const isRunning = after.status.containerStatuses?.some(({ state }) => state?.running)
   const hasFailure = after.status.containerStatuses?.some(({ state }) => state?.terminated?.exitCode !== 0)
   return (
-    unless(
-      !isPodTerminal(before) || before.status.phase === after.status.phase,
+    problemIf(
+      isPodTerminal(before) && before.status.phase !== after.status.phase,
       `left the phase ${before.status.phase}`,
     ) ??
     unless(restarts(after) >= restarts(before), 'has fewer restarts than before') ??
-    unless(
-      !isPodTerminal(after) || (!isRunning && !isPodReady(after)),
+    problemIf(
+      isPodTerminal(after) && (isRunning || isPodReady(after)),
       'is finished, but running or ready',
     ) ??
     unless(
       after.status.phase !== 'Succeeded' || !hasFailure,
       'has succeeded, although a container has not',
     ) ??
-    unless(
-      !isPodReady(after) ||
-        after.status.containerStatuses?.every(({ ready, state }) => ready && state?.running),
+    problemIf(
+      isPodReady(after) && !after.status.containerStatuses?.every(({ ready, state }) => ready && state?.running),
       'is ready, although a container is not',
     )
   )
@@ -87,15 +86,15 @@ function specProblem(pod: Pod, wallMs: number): ReadProblem {
   const delaySeconds = spec.containers[0]?.startupProbe?.initialDelaySeconds ?? -Infinity
   const isRejected = ['PodOSNotSupported', 'SysctlForbidden', 'AppArmor'].includes(status.reason ?? '')
   return (
-    unless(!isInadmissible(pod) || !state?.running, 'runs, although its node cannot admit it') ??
-    unless(!isRejected || isInadmissible(pod), `was rejected for ${status.reason} without a cause`) ??
-    unless(!isNeverReady(pod) || !isPodReady(pod), 'is ready against its probe or gate') ??
+    problemIf(isInadmissible(pod) && state?.running, 'runs, although its node cannot admit it') ??
+    problemIf(isRejected && !isInadmissible(pod), `was rejected for ${status.reason} without a cause`) ??
+    problemIf(isNeverReady(pod) && isPodReady(pod), 'is ready against its probe or gate') ??
     unless(
       !started || (parseApiTime(state?.running?.startedAt) ?? 0) + delaySeconds * 1000 <= wallMs,
       'has started before its startup probe',
     ) ??
-    unless(
-      !isPodReady(pod) || (status.podIP === status.hostIP) === Boolean(spec.hostNetwork),
+    problemIf(
+      isPodReady(pod) && (status.podIP === status.hostIP) !== Boolean(spec.hostNetwork),
       `has the address ${status.podIP}, against its hostNetwork`,
     )
   )
@@ -123,12 +122,12 @@ export const kubeletInvariant: ControllerInvariant = {
           causes.some(({ origin }) => origin.process === assignedNodeOf(before)),
           `was changed by a kubelet other than that of ${assignedNodeOf(before)}`,
         ) ??
-        unless(!isLive(before) || isLive(after), 'was deleted by its kubelet') ??
+        problemIf(isLive(before) && !isLive(after), 'was deleted by its kubelet') ??
         (after && statusProblem(before, after))
       )
     }),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(pods), (pod) => {
       if (objects.get(nodes, assignedNodeOf(pod)) && !hasKubelet(objects, assignedNodeOf(pod)))
         return undefined

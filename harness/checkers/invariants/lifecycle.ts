@@ -36,7 +36,7 @@ import {
   onUpdate,
   type ReadProblem,
   removesFinalizer,
-  unless,
+  problemIf, unless,
   ComponentView,
 } from './invariant.ts'
 
@@ -80,13 +80,13 @@ function policyProblem(
   const isDependent = ({ metadata }: ApiObject): unknown =>
     metadata.ownerReferences?.some((each) => each.uid === uid)
   const hasDependent = kindsIn(view.objects).some(
-    (kind) => view.lasting(kind, namespace, isDependent).length > 0,
+    (kind) => view.matchingInEveryRecentState(kind, namespace, isDependent).length > 0,
   )
   const policy = ['orphan', 'foregroundDeletion'].find((name) => after?.metadata.finalizers?.includes(name))
   const own = ['orphan', 'foregroundDeletion'].find((name) => finalizers.includes(name))
   if (policy === 'foregroundDeletion' && hasOwnerSince(view.horizon)) return undefined
   return (
-    unless(!hasDependent || !hasOwnerSince(Infinity), 'was not deleted in the foreground, as its owner is') ??
+    problemIf(hasDependent && hasOwnerSince(Infinity), 'was not deleted in the foreground, as its owner is') ??
     unless(policy === own, `was deleted with the policy ${policy ?? 'background'} instead of its own`)
   )
 }
@@ -142,20 +142,20 @@ function collectionProblem(change: ObjectChange, view: ComponentView): ReadProbl
   // The custom dependents of a recorded owner are released later, and `orphanProblem` protects them.
   const isRecorded = isOrphaning && view.objects.get(configMaps, orphanedOwnersKey)?.data?.[uid] !== undefined
   const kinds = kindsIn(view.objects).filter((kind) => !isRecorded || isCommon(kind))
-  const [left] = kinds.flatMap((kind) => known.lasting(kind, namespace, isDependent))
+  const [left] = kinds.flatMap((kind) => known.matchingInEveryRecentState(kind, namespace, isDependent))
   return left && `was released before its dependent ${left.metadata.name}`
 }
 
 export const garbageCollectorInvariant: ControllerInvariant = {
   rule: 'An object is deleted when all its owners are gone and not before, in the way that the propagation policy asks for.',
   safety: [{ kind: undefined, check: collectionProblem }],
-  findWork: (objects) =>
-    unless(!objects.get(configMaps, orphanedOwnersKey), 'orphaned owners are still recorded') ??
+  findPendingWork: (objects) =>
+    problemIf(objects.get(configMaps, orphanedOwnersKey), 'orphaned owners are still recorded') ??
     firstProblem(everything(objects), (object) => {
       const { ownerReferences = [], finalizers = [] } = object.metadata
       if (!isLive(object))
-        return unless(
-          !finalizers.includes('orphan') && !finalizers.includes('foregroundDeletion'),
+        return problemIf(
+          finalizers.includes('orphan') || finalizers.includes('foregroundDeletion'),
           'waits for its dependents',
         )
       const owners = ownerReferences.map((each) => ownerStates(objects, object, each, Infinity))
@@ -169,7 +169,7 @@ export const garbageCollectorInvariant: ControllerInvariant = {
 function remainingPod(namespace: string, view: ComponentView): Pod | undefined {
   const deletedAt = view.objects.history(namespaces, namespace).findLast(beginsDeletion)?.revision
   const uids = view.objects.list(pods, namespace, deletedAt).map(({ metadata }) => metadata.uid)
-  return view.lasting(pods, namespace, ({ metadata }) => uids.includes(metadata.uid))[0]
+  return view.matchingInEveryRecentState(pods, namespace, ({ metadata }) => uids.includes(metadata.uid))[0]
 }
 
 export const namespaceInvariant: ControllerInvariant = {
@@ -197,9 +197,8 @@ export const namespaceInvariant: ControllerInvariant = {
     {
       kind: undefined,
       check: ({ kind, before }, view) =>
-        unless(
-          !kind.namespaced ||
-            !view.states(namespaces, undefined, before?.metadata.namespace ?? '').every(isLive),
+        problemIf(
+          kind.namespaced && view.states(namespaces, undefined, before?.metadata.namespace ?? '').every(isLive),
           'was deleted in an active namespace',
         ),
     },
@@ -210,7 +209,7 @@ export const namespaceInvariant: ControllerInvariant = {
       )
     }),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(namespaces), (namespace) => unless(isLive(namespace), 'is terminating')),
 }
 
@@ -218,10 +217,10 @@ export const serviceAccountInvariant: ControllerInvariant = {
   rule: 'Each active namespace has a ServiceAccount named default.',
   safety: [
     on(serviceAccounts, ({ before, after }) =>
-      unless(!before && after?.metadata.name === 'default', 'is not a new default account'),
+      problemIf(before || after?.metadata.name !== 'default', 'is not a new default account'),
     ),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(namespaces).filter(isLive), ({ metadata }) =>
       unless(objects.get(serviceAccounts, `${metadata.name}/default`), 'has no default account'),
     ),
@@ -238,7 +237,7 @@ export const rootCaInvariant: ControllerInvariant = {
       unless(after?.metadata.name === rootCaName && isRootCa(after.data), 'is not the root certificate'),
     ),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(namespaces).filter(isLive), ({ metadata }) =>
       unless(
         isRootCa(objects.get(configMaps, `${metadata.name}/${rootCaName}`)?.data),
@@ -250,7 +249,7 @@ export const rootCaInvariant: ControllerInvariant = {
 export const quotaInvariant: ControllerInvariant = {
   rule: "A ResourceQuota's status counts the objects that exist.",
   safety: [onUpdate(resourceQuotas, (_before, after, { objects }) => usageProblem(after, objects))],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(resourceQuotas), (quota) => {
       // Secrets can predate their quota, so their count is checked only here, after the faults.
       const usage: Readonly<Record<string, number>> = {
@@ -310,7 +309,7 @@ export const disruptionInvariant: ControllerInvariant = {
         .filter((pod) => isHealthyIn(after, pod))
         .filter(({ metadata: { name } }) => !disruptedPods[name] && !isPending(name))
       const forgotten = view
-        .lasting(pods, namespace, isLive)
+        .matchingInEveryRecentState(pods, namespace, isLive)
         .find(({ metadata: { name } }) => isPending(name) && !disruptedPods[name])
       const { minAvailable } = after.spec
       // As in Kubernetes, a budget that cannot be computed allows nothing, and keeps its last counts.
@@ -331,11 +330,11 @@ export const disruptionInvariant: ControllerInvariant = {
           disruptionsAllowed <= Math.max(0, currentHealthy - desiredHealthy),
           `allows ${disruptionsAllowed} disruptions`,
         ) ??
-        unless(!forgotten, `has forgotten the eviction of ${forgotten?.metadata.name}`)
+        problemIf(forgotten, `has forgotten the eviction of ${forgotten?.metadata.name}`)
       )
     }),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(podDisruptionBudgets), (budget) => {
       const { currentHealthy, disruptionsAllowed, disruptedPods, observedGeneration, conditions } =
         budget.status

@@ -33,7 +33,7 @@ import {
   onUpdate,
   type ReadProblem,
   changeTermOf,
-  unless,
+  problemIf, unless,
   type ComponentView,
 } from './invariant.ts'
 import {
@@ -130,7 +130,7 @@ function bindingProblem(pod: Pod, view: ComponentView, change: ObjectChange<Pod>
   const mayBeAssumed = (each: Pod): boolean =>
     each.status.conditions !== undefined || !bound.some(({ metadata }) => metadata.uid === each.metadata.uid)
   return placementProblem(pod, node, {
-    certain: { nodes: view.lasting(nodes, undefined, isLive), pods: bound.filter(isOther) },
+    certain: { nodes: view.matchingInEveryRecentState(nodes, undefined, isLive), pods: bound.filter(isOther) },
     possible: {
       nodes: view.all(nodes),
       pods: view
@@ -164,7 +164,7 @@ function fits(objects: ObjectLog, pod: Pod, node: Node): boolean {
  */
 function budgetProblem(victim: Pod, view: ComponentView): ReadProblem {
   const isProtected = ({ metadata }: Pod): boolean => metadata.labels?.['app'] === protectedApp
-  const budgets = view.lasting(podDisruptionBudgets, victim.metadata.namespace, isLive)
+  const budgets = view.matchingInEveryRecentState(podDisruptionBudgets, victim.metadata.namespace, isLive)
   if (!isProtected(victim) || budgets.length === 0) return undefined
   // Pending pods count too, because one may be assumed on the node, or nominated for it.
   const staying = view
@@ -203,7 +203,7 @@ export const schedulerInvariant: ControllerInvariant = {
       ),
     ),
   ],
-  findWork: (objects) => {
+  findPendingWork: (objects) => {
     const active = objects.list(pods).filter(isPodActive)
     return firstProblem(active, (pod) => {
       if (
@@ -218,7 +218,7 @@ export const schedulerInvariant: ControllerInvariant = {
       if (condition.reason === 'SchedulerError') return 'has not been tried again after an error'
       if (!hasUsableClaims(objects, pod)) return undefined
       const free = objects.list(nodes).find((node) => fits(objects, pod, node))
-      return unless(!free, `is not scheduled, but fits on ${free?.metadata.name}`)
+      return problemIf(free, `is not scheduled, but fits on ${free?.metadata.name}`)
     })
   },
 }
@@ -277,7 +277,7 @@ function evictionProblem(change: ObjectChange<Node>, { objects }: ComponentView)
     unless(
       objects.versions(nodes, undefined, objects.revisionAt(change.atMs - noticeMsMax)).some(isReady),
       'was tainted for eviction while all nodes are down',
-    ) ?? unless(!isTooSoon, `was tainted for eviction too soon after ${previous?.key}`)
+    ) ?? problemIf(isTooSoon, `was tainted for eviction too soon after ${previous?.key}`)
   )
 }
 
@@ -295,7 +295,7 @@ function silenceProblem(node: Node, objects: ObjectLog): ReadProblem {
       deepEqual(healthTaints(node), ['unreachable:NoExecute', 'unreachable:NoSchedule']),
       `is unreachable, but has the taints [${healthTaints(node)}]`,
     ) ??
-    unless(!ready, `is unreachable, but its pod ${ready?.metadata.name} is ready`)
+    problemIf(ready, `is unreachable, but its pod ${ready?.metadata.name} is ready`)
   )
 }
 
@@ -327,12 +327,12 @@ export const nodeLifecycleInvariant: ControllerInvariant = {
           !isReady(before) || isReady(after) || atMs - lastSeenMs >= silenceMsMin,
           'was marked unreachable within its grace period',
         ) ??
-        unless(!isNewlyTainted || !isReady(after), 'was tainted while ready') ??
+        problemIf(isNewlyTainted && isReady(after), 'was tainted while ready') ??
         unless(deepEqual(userTaints(before), userTaints(after)), "lost a user's taint")
       )
     }),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(nodes), (node) =>
       !hasKubelet(objects, node.metadata.name)
         ? silenceProblem(node, objects)
@@ -380,7 +380,7 @@ export const taintEvictionInvariant: ControllerInvariant = {
       )
     }),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(pods).filter(isLive), (pod) =>
       unless(toleratedMs(objects.get(nodes, assignedNodeOf(pod)), pod) === Infinity, 'is on a tainted node'),
     ),
@@ -395,7 +395,7 @@ const isShutDown = (node: Node | undefined): boolean =>
 
 function abandonmentProblem(pod: Pod, view: ComponentView, atMs: number): ReadProblem {
   if (assignedNodeOf(pod) === '')
-    return unless(!isLive(pod), 'was collected, although it can still be scheduled')
+    return problemIf(isLive(pod), 'was collected, although it can still be scheduled')
   const states = view.states(nodes, undefined, assignedNodeOf(pod))
   if (!isLive(pod) && states.some(isShutDown)) return undefined
   // The collector acts only after a node has been missing for `quarantineMs`. That quarantine cannot begin
@@ -420,13 +420,13 @@ export const podCollectorInvariant: ControllerInvariant = {
     on(pods, (change) => {
       const { before, after } = change
       const isDeleted = !after || beginsDeletion(change)
-      return unless(
-        !before || !isDeleted || isPodTerminal(before),
+      return problemIf(
+        before && isDeleted && !isPodTerminal(before),
         'was collected before it was marked Failed',
       )
     }),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(pods), (pod) => {
       const node = objects.get(nodes, assignedNodeOf(pod))
       return (
@@ -466,5 +466,5 @@ export const nodeTtlInvariant: ControllerInvariant = {
       ),
     ),
   ],
-  findWork: (objects) => firstProblem(objects.list(nodes), (node) => unless(ttlOf(node), 'has no TTL')),
+  findPendingWork: (objects) => firstProblem(objects.list(nodes), (node) => unless(ttlOf(node), 'has no TTL')),
 }

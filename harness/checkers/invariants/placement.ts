@@ -8,7 +8,7 @@ import { parseQuantity, toMilli } from '../../../lib/api/meta/quantity.ts'
 import { labelSelectorFrom, matchesLabels } from '../../../lib/api/meta/selector.ts'
 import type { Node, Pod } from '../../../lib/api/persisted.ts'
 import type { Container, PodAffinityTerm, TopologySpreadConstraint } from '../../../lib/api/types.ts'
-import { countUids, isLive, type ReadProblem, unless } from './invariant.ts'
+import { countUids, isLive, type ReadProblem, problemIf, unless } from './invariant.ts'
 
 /**
  * Bounds on the scheduler's view: `certain` is what it must have seen, and `possible` what it may have seen.
@@ -55,7 +55,7 @@ export function crowdingProblem(
   const isShared = (port: string): boolean => ports.indexOf(port) !== ports.lastIndexOf(port)
   return (
     unless(exceeded === undefined, `makes the requests on its node exceed the allocatable ${exceeded}`) ??
-    unless(!judged.flatMap(hostPortsOf).some(isShared), 'shares a host port')
+    problemIf(judged.flatMap(hostPortsOf).some(isShared), 'shares a host port')
   )
 }
 
@@ -79,7 +79,7 @@ export function placementProblem(pod: Pod, node: Node, around: Surroundings): Re
       [pod, ...pods.filter((each) => assignedNodeOf(each) === node.metadata.name)],
       [pod],
     ) ??
-    unless(!rival, `violates an anti-affinity with ${rival?.metadata.name}`) ??
+    problemIf(rival, `violates an anti-affinity with ${rival?.metadata.name}`) ??
     unless(meetsAffinity(pod, node, around), 'violates its affinity') ??
     unless(
       constraints.every(

@@ -32,7 +32,7 @@ import {
   type ReadProblem,
   type SafetyRule,
   changeTermOf,
-  unless,
+  problemIf, unless,
   type ComponentView,
 } from './invariant.ts'
 
@@ -130,8 +130,8 @@ function adoptionProblem<T extends ApiObject>(kind: Kind<T>, pod: Pod, objects: 
     objectKey(pod.metadata.namespace, owner?.name ?? ''),
     orphaning?.revision ?? 0,
   )
-  return unless(
-    !owner || states.some((state) => isLive(state) && state?.metadata.uid === owner.uid),
+  return problemIf(
+    owner && !states.some((state) => isLive(state) && state?.metadata.uid === owner.uid),
     'was adopted by an owner that was deleted before',
   )
 }
@@ -218,7 +218,7 @@ function replicaInvariant(kind: Kind<Unsaved<ReplicaSet>>): ControllerInvariant 
         )
       }),
     ],
-    findWork: (objects) =>
+    findPendingWork: (objects) =>
       firstProblem(objects.list(kind).filter(isLive), (set) => {
         const { namespace, generation } = set.metadata
         const active = podsOf(objects, set).filter(isPodActive)

@@ -15,7 +15,7 @@ import {
   ownedBy,
   type ReadProblem,
   type SafetyRule,
-  unless,
+  problemIf, unless,
   type ComponentView,
 } from './invariant.ts'
 import { podsOf, wantedImage } from './pod-owners.ts'
@@ -31,7 +31,7 @@ export function historyRule<T extends Unsaved<StatefulSet | DaemonSet>>(kind: Ki
   return onDelete(controllerRevisions, (revision, view) => {
     const { namespace } = revision.metadata
     const sets = view.owners(kind, revision)
-    const [user] = view.lasting(
+    const [user] = view.matchingInEveryRecentState(
       pods,
       namespace,
       (pod) => uses(pod, revision) && sets.every((set) => set.metadata.uid === controllerOf(pod)?.uid),
@@ -43,7 +43,7 @@ export function historyRule<T extends Unsaved<StatefulSet | DaemonSet>>(kind: Ki
         sets.some((set) => count > limitOf(trusted(set))),
         'was deleted within the revisionHistoryLimit',
       ) ??
-      unless(!user, `was deleted while ${user?.metadata.name} uses it`)
+      problemIf(user, `was deleted while ${user?.metadata.name} uses it`)
     )
   })
 }

@@ -1,6 +1,7 @@
 /**
  * The invariants of the controllers of Services. A write may list any address that was a ready backend in a
- * *recent* state (see `invariant.ts`). After the faults, the lists must be exact.
+ * *recent* state (see `invariant.ts`). Once the faults have ended, Endpoints and EndpointSlices must contain
+ * exactly the ready backends.
  */
 import { endpoints } from '../../../lib/api/core/endpoints.ts'
 import { isPodReady, isPodTerminal } from '../../../lib/api/core/pod-conditions.ts'
@@ -22,7 +23,7 @@ import {
   ownedBy,
   type ReadProblem,
   removesFinalizer,
-  unless,
+  problemIf, unless,
   type ComponentView,
 } from './invariant.ts'
 
@@ -44,7 +45,10 @@ function backendsOf(service: Service | undefined, candidates: readonly Pod[]): s
   )
   const isServing = (pod: Pod): boolean =>
     service?.spec.publishNotReadyAddresses ? !isPodTerminal(pod) : isLive(pod) && isPodReady(pod)
-  return selected.flatMap((pod) => (isServing(pod) && pod.status.podIP) || [])
+  return selected
+    .filter(isServing)
+    .map(({ status }) => status.podIP ?? '')
+    .filter((address) => address !== '')
 }
 
 function unknownAddressProblem(added: readonly string[], allowed: readonly string[]): ReadProblem {
@@ -58,7 +62,7 @@ function recentBackends(view: ComponentView, namespace: string | undefined, name
     .flatMap((service) => backendsOf(service, view.all(pods, namespace)))
 }
 
-function differenceOf(found: readonly string[], wanted: readonly string[]): ReadProblem {
+function routingProblem(found: readonly string[], wanted: readonly string[]): ReadProblem {
   const left = found.toSorted().join(' ')
   const right = wanted.toSorted().join(' ')
   return unless(left === right, `routes to [${left}] instead of [${right}]`)
@@ -76,56 +80,54 @@ function shapeProblem(
   { metadata }: ApiObject,
   ports: EndpointSlice['ports'],
 ): ReadProblem {
-  const textsOf = (list: typeof ports): string[] =>
+  const formatPorts = (list: typeof ports): string[] =>
     (list ?? []).map(({ name = '', port, protocol, appProtocol }) =>
       [name, port, protocol, appProtocol].join('/'),
     )
   const wanted = spec.ports?.map((each) => ({ ...each, port: Number(each.targetPort) }))
-  const isHeadless = metadata.labels?.['service.kubernetes.io/headless'] !== undefined
-  return (
-    unless(isHeadless === (spec.clusterIP === 'None'), `has the wrong headless label on ${metadata.name}`) ??
-    (ports?.length ? differenceOf(textsOf(ports), textsOf(wanted)) : undefined)
-  )
+  const hasHeadlessLabel = metadata.labels?.['service.kubernetes.io/headless'] !== undefined
+  const isHeadless = spec.clusterIP === 'None'
+  if (hasHeadlessLabel !== isHeadless) return `has the wrong headless label on ${metadata.name}`
+  return ports?.length ? routingProblem(formatPorts(ports), formatPorts(wanted)) : undefined
 }
 
 function hintProblem({ spec }: Service, slice: EndpointSlice): ReadProblem {
   const isHinted = spec.trafficDistribution === 'PreferSameNode'
-  const wrong = slice.endpoints?.find(
-    ({ conditions, hints, nodeName }) =>
-      conditions?.ready && hints?.forNodes?.[0]?.name !== (isHinted ? nodeName : undefined),
-  )
-  return unless(!wrong, `has the wrong hint for ${wrong?.addresses}`)
+  const wrong = slice.endpoints?.find(({ conditions, hints, nodeName }) => {
+    const expectedHint = isHinted ? nodeName : undefined
+    return conditions?.ready && hints?.forNodes?.[0]?.name !== expectedHint
+  })
+  return problemIf(wrong, `has the wrong hint for ${wrong?.addresses}`)
 }
 
-const selecting = (objects: ObjectLog): Service[] =>
+const servicesWithSelector = (objects: ObjectLog): Service[] =>
   objects.list(services).filter(({ spec }) => spec.selector)
 
 export const endpointsInvariant: ControllerInvariant = {
-  rule: "A Service's Endpoints exist as long as it does, and list exactly its pods, each as ready only if it is.",
+  rule: "Endpoints exist while their Service exists, and list exactly the Service's pods. Only a ready pod is listed as ready.",
   safety: [
     on(endpoints, (change, view) => {
       const { key, after } = change
       const { namespace, name } = splitKey(key)
-      if (!after)
-        return unless(
-          view.statesSince(change, services, name).includes(undefined),
-          'was deleted while its Service exists',
-        )
+      if (!after) {
+        const wasServiceAbsent = view.statesSince(change, services, name).includes(undefined)
+        return unless(wasServiceAbsent, 'was deleted while its Service exists')
+      }
       return unknownAddressProblem(readyIn(after), recentBackends(view, namespace, name))
     }),
   ],
-  findWork: (objects) =>
-    firstProblem(selecting(objects), (service) => {
+  findPendingWork: (objects) =>
+    firstProblem(servicesWithSelector(objects), (service) => {
       const found = objects.get(endpoints, keyOf(service))
       return (
-        differenceOf(readyIn(found), backendsOf(service, objects.list(pods, service.metadata.namespace))) ??
+        routingProblem(readyIn(found), backendsOf(service, objects.list(pods, service.metadata.namespace))) ??
         (found && shapeProblem(service, found, found.subsets?.[0]?.ports))
       )
     }),
 }
 
 export const endpointSliceInvariant: ControllerInvariant = {
-  rule: "A Service's EndpointSlices list exactly its pods, each as ready only if it is ready and not terminating.",
+  rule: "A Service's EndpointSlices list exactly its pods. A pod is listed as ready only if it is ready and not terminating.",
   safety: [
     on(endpointSlices, ({ after }, view) =>
       unknownAddressProblem(
@@ -134,11 +136,11 @@ export const endpointSliceInvariant: ControllerInvariant = {
       ),
     ),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(
-      selecting(objects),
+      servicesWithSelector(objects),
       (service) =>
-        differenceOf(
+        routingProblem(
           slicedAddresses(objects, service, sliceManager),
           backendsOf(service, objects.list(pods, service.metadata.namespace)),
         ) ??
@@ -161,11 +163,12 @@ export const mirroringInvariant: ControllerInvariant = {
       ),
     ),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(
+      // The apiserver itself writes the EndpointSlice of the Service `kubernetes` in `default`.
       objects.list(services).filter(({ metadata }) => metadata.namespace !== 'default'),
       (service) =>
-        differenceOf(
+        routingProblem(
           slicedAddresses(objects, service, mirrorManager),
           service.spec.selector ? [] : readyIn(objects.get(endpoints, keyOf(service))),
         ),
@@ -184,20 +187,17 @@ export const serviceCidrInvariant: ControllerInvariant = {
     on(serviceCIDRs, (change, view) => {
       const range = change.before
       if (!range || !removesFinalizer(change, 'networking.k8s.io/service-cidr-finalizer')) return undefined
-      return unless(
-        !isLive(range) &&
-          view.lasting(services, undefined, (service) => isInRange(range, service)).length === 0,
-        'was released while in use',
-      )
+      if (isLive(range)) return 'was released while in use'
+      const users = view.matchingInEveryRecentState(services, undefined, (service) => isInRange(range, service))
+      return problemIf(users.length > 0, 'was released while in use')
     }),
   ],
-  findWork: (objects) =>
-    firstProblem(objects.list(serviceCIDRs), (range) =>
-      unless(
-        isLive(range) || objects.list(services).some((service) => isInRange(range, service)),
-        'is terminating',
-      ),
-    ) ??
+  findPendingWork: (objects) =>
+    firstProblem(objects.list(serviceCIDRs), (range) => {
+      if (isLive(range)) return undefined
+      const isInUse = objects.list(services).some((service) => isInRange(range, service))
+      return unless(isInUse, 'is still terminating although no Service uses it')
+    }) ??
     firstProblem(objects.list(services), ({ spec }) => {
       const missing = spec.clusterIPs?.find((ip) => ip !== 'None' && !objects.get(ipAddresses, ip))
       return missing && `has no IPAddress for ${missing}`

@@ -26,7 +26,7 @@ import {
   ownedBy,
   type ReadProblem,
   changeTermOf,
-  unless,
+  problemIf, unless,
   type ComponentView,
 } from './invariant.ts'
 import {
@@ -204,8 +204,8 @@ function retentionProblem(objects: ObjectLog, set: StatefulSet): ReadProblem {
     })
   const [doomed] = owner ? [] : ownedBy(objects.list(persistentVolumeClaims), set.metadata.uid)
   return (
-    unless(!wrong, `lacks the claim ${wrong}, or has not applied its retention policy to it`) ??
-    unless(!doomed, `still owns the claim ${doomed?.metadata.name}, which it should retain`)
+    problemIf(wrong, `lacks the claim ${wrong}, or has not applied its retention policy to it`) ??
+    problemIf(doomed, `still owns the claim ${doomed?.metadata.name}, which it should retain`)
   )
 }
 
@@ -251,7 +251,7 @@ export const statefulSetInvariant: ControllerInvariant = {
       return problemOfAll(sets, (set) => updateProblem(view, set, pod, change))
     }),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(statefulSets).filter(isLive), (set) => {
       const owned = podsOf(objects, set)
       const wanted = desiredReplicasOf(set)

@@ -35,7 +35,7 @@ import {
   onUpdate,
   removesFinalizer,
   changeTermOf,
-  unless,
+  problemIf, unless,
 } from './invariant.ts'
 
 const bytesOf = (amounts: Readonly<Record<string, string | number>> | undefined): number =>
@@ -73,8 +73,8 @@ export const binderInvariant: ControllerInvariant = {
       const claim = claimOf(objects, before)
       const isInUse = claim?.spec.volumeName === before.metadata.name
       return (
-        unless(
-          !isInUse || after.spec.claimRef?.uid === claim?.metadata.uid,
+        problemIf(
+          isInUse && after.spec.claimRef?.uid !== claim?.metadata.uid,
           `was taken from the claim ${claim?.metadata.name}`,
         ) ?? unless(after.status.phase !== 'Released' || !claim, 'was released while its claim exists')
       )
@@ -103,7 +103,7 @@ export const binderInvariant: ControllerInvariant = {
       `delete ${name}, whose reclaim policy is ${policies.at(-1)}`,
     )
   },
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(persistentVolumeClaims).filter(isLive), (claim) => {
       const { volumeName, storageClassName } = claim.spec
       if (!volumeName) {
@@ -111,7 +111,7 @@ export const binderInvariant: ControllerInvariant = {
           .list(persistentVolumes)
           .find((volume) => isLive(volume) && !volume.spec.claimRef && fits(volume, claim))
         if (storageClassName === csiClass) return 'has not been provisioned'
-        return unless(!free || storageClassName === 'delayed', `could be bound to ${free?.metadata.name}`)
+        return problemIf(free && storageClassName !== 'delayed', `could be bound to ${free?.metadata.name}`)
       }
       const volume = objects.get(persistentVolumes, volumeName)
       const phase = volume && claimOf(objects, volume) === claim ? 'Bound' : 'Lost'
@@ -135,14 +135,13 @@ export const volumeProtectionInvariant: ControllerInvariant = {
   rule: 'A volume keeps its finalizer as long as it is bound.',
   safety: [
     on(persistentVolumes, (change) =>
-      unless(
-        !removesFinalizer(change, volumeProtection) ||
-          (!isLive(change.before) && change.before?.status.phase !== 'Bound'),
+      problemIf(
+        removesFinalizer(change, volumeProtection) && (isLive(change.before) || change.before?.status.phase === 'Bound'),
         'lost its protection while in use',
       ),
     ),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(persistentVolumes), (volume) =>
       isLive(volume)
         ? unless(volume.metadata.finalizers?.includes(volumeProtection), 'is not protected')
@@ -176,10 +175,10 @@ export const claimProtectionInvariant: ControllerInvariant = {
             isLive(pod) &&
             earlier.some(({ metadata }) => metadata.uid === pod.metadata.uid),
         )
-      return unless(!isLive(before) && !user, `lost its protection while in use by ${user?.metadata.name}`)
+      return problemIf(isLive(before) || user, `lost its protection while in use by ${user?.metadata.name}`)
     }),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(persistentVolumeClaims), (claim) =>
       isLive(claim)
         ? unless(claim.metadata.finalizers?.includes(claimProtection), 'is not protected')
@@ -208,7 +207,7 @@ export const ephemeralVolumeInvariant: ControllerInvariant = {
       ),
     ),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(pods), (pod) =>
       unless(
         ephemeralClaimsOf(pod).every((name) =>
@@ -232,7 +231,7 @@ export const expanderInvariant: ControllerInvariant = {
       ),
     ),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(persistentVolumeClaims).filter(isLive), ({ spec, status }) =>
       unless(
         status.phase !== 'Bound' || bytesOf(status.capacity) >= bytesOf(spec.resources.requests),
@@ -277,7 +276,7 @@ export const attachDetachInvariant: ControllerInvariant = {
     }),
     onUpdate(volumeAttachments, (_, attachment, view) => {
       const rival = rivalsOf(view.objects, attachment).find(({ status }) => status.attached)
-      return unless(!rival || !attachment.status.attached, `is attached to ${rival?.spec.nodeName} too`)
+      return problemIf(rival && attachment.status.attached, `is attached to ${rival?.spec.nodeName} too`)
     }),
     onDelete(volumeAttachments, (attachment, view) => {
       const { spec, status } = attachment
@@ -285,7 +284,7 @@ export const attachDetachInvariant: ControllerInvariant = {
       if (isSurplus && !status.attached) return undefined
       const volume = view.objects.get(persistentVolumes, spec.source.persistentVolumeName ?? '')
       const claim = volume && claimOf(view.objects, volume)
-      const users = view.lasting(
+      const users = view.matchingInEveryRecentState(
         pods,
         undefined,
         (pod) => claim && uses(pod, claim) && pod.spec.nodeName === spec.nodeName && !isPodTerminal(pod),
@@ -298,7 +297,7 @@ export const attachDetachInvariant: ControllerInvariant = {
         .every((node) => csi && node?.status.volumesInUse?.includes(uniqueVolumeName(csi)))
       return (
         unless(users.length === 0, 'was deleted while a pod uses its volume') ??
-        unless(!isMounted, 'was deleted while its node has the volume mounted')
+        problemIf(isMounted, 'was deleted while its node has the volume mounted')
       )
     }),
   ],
@@ -315,7 +314,7 @@ export const attachDetachInvariant: ControllerInvariant = {
       `${isAttaching ? 'attach' : 'detach'} ${volume} on ${node}, which no VolumeAttachment requests`,
     )
   },
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(volumeAttachments), ({ spec }) =>
       unless(
         objects.get(persistentVolumes, spec.source.persistentVolumeName ?? ''),
@@ -342,18 +341,18 @@ export const attributesClassInvariant: ControllerInvariant = {
   rule: 'A VolumeAttributesClass keeps its finalizer as long as a claim or volume uses it.',
   safety: [
     on(volumeAttributesClasses, (change, view) => {
-      const users = view.lasting(
+      const users = view.matchingInEveryRecentState(
         persistentVolumeClaims,
         undefined,
         ({ spec }) => spec.volumeAttributesClassName === change.key,
       )
-      return unless(
-        !removesFinalizer(change, 'kubernetes.io/vac-protection') || users.length === 0,
+      return problemIf(
+        removesFinalizer(change, 'kubernetes.io/vac-protection') && users.length > 0,
         'was released while a claim uses it',
       )
     }),
   ],
-  findWork: (objects) =>
+  findPendingWork: (objects) =>
     firstProblem(objects.list(volumeAttributesClasses), (one) =>
       unless(
         isLive(one) ||

@@ -157,6 +157,7 @@ function applyStep(use: Use, [kind, , value]: ListStep): boolean {
 
 /** Undefined if an element is appended twice, so that a read does not show who appended it. */
 function listOf(key: ValueKey, uses: readonly Use[]): List | Conflict | undefined {
+  // The length -1 ranks a use without a read below a read of the empty list.
   const longest = uses.reduce((a, b) => ((b.read?.length ?? -1) > (a.read?.length ?? -1) ? b : a))
   const { read: elements = [], transaction: witness } = longest
   const fork = uses.find(({ read = [] }) => !startsWith(elements, read))

@@ -394,7 +394,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
       history,
       checkOptions: { model: 'set' },
       strikes: this.#faults
-        .strikes(endMs)
+        .injections(endMs)
         .map((injection, at) => withWitness(injection, record.faults[at]?.witness)),
       misses: [...this.#faults.misses],
       samples: [],
@@ -541,7 +541,7 @@ export class ApplicationRun<Input, Output> implements Recorder<Input, Output> {
     const volumes = this.#volumes
     const atMs = this.nowMs()
     if (volumes === undefined) return
-    const isDue = this.#faults.strikes(atMs).length === 0 && atMs - this.#volumeUses.atMs >= pollMs
+    const isDue = this.#faults.injections(atMs).length === 0 && atMs - this.#volumeUses.atMs >= pollMs
     if (isDue || this.#volumeUses.uses.length === 0)
       this.#volumeUses = { atMs, uses: this.#replicas().pods.flatMap((pod) => volumes.usesOf(pod)) }
   }

@@ -65,7 +65,7 @@ export class FaultLog {
   }
 
   /** The injected faults, with their targets and times. One that is still active ends at `endMs`. */
-  strikes(endMs: number): readonly Injection[] {
+  injections(endMs: number): readonly Injection[] {
     return this.#injections.map(({ injection }) => ({ ...injection, ...this.#spanOf(injection, endMs) }))
   }
 

@@ -43,7 +43,7 @@ export function podsTouchedBy(
   return [...new Set(touched.map(({ name }) => name))]
 }
 
-/** Whether the fault was aimed at the control plane itself, and not at a machine that also has a node. */
+/** Whether the fault targeted the control plane itself, and not a machine that also has a node. */
 export function hitsControlPlane(injection: Injection, layout: ProcessLayout): boolean {
   return parsedFaultsOf(injection, layout)
     .flatMap(targetsIn)

@@ -121,7 +121,8 @@ export class WriteTest {
   async missingValues(): Promise<readonly string[]> {
     const acknowledged = [...this.#acknowledged.keys()]
     const found = await this.#read(readTimeoutMs).then(allReadValues, () => undefined)
-    return acknowledged.filter((value) => found?.has(value) === false)
+    if (!found) return []
+    return acknowledged.filter((value) => !found.has(value))
   }
 
   async #write(access: StoreAccess): Promise<boolean> {

@@ -11,7 +11,7 @@ import type { Platform } from '../../../lib/platform/platform.ts'
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import { describeObjectChange } from '../../../lib/trace/objects.ts'
 import type { DecisionStart } from '../../checkers/invariants/irreversible.ts'
-import { findWork, monitorInvariants } from '../../checkers/invariants/monitor.ts'
+import { findPendingWork, monitorInvariants } from '../../checkers/invariants/monitor.ts'
 import { seconds } from '../../report/run-text.ts'
 import type { UserAction } from '../../workloads/actions.ts'
 import type { UserContext } from '../../workloads/user.ts'
@@ -125,12 +125,12 @@ export class ActionPlayback {
 
   /**
    * Resolves when no user and no component has anything left to do, and `findMore` finds no problem.
-   * `findWork` asks each invariant what its component has yet to do.
+   * `findPendingWork` asks each invariant what its component has yet to do.
    */
   async converge(findMore: () => UnmetCondition | Promise<UnmetCondition> = () => undefined): Promise<void> {
     const { objects, components } = this.#options
     const workOf = (names: readonly string[]) =>
-      findWork(objects, names, this.#simulation.outside.clock.wallMs())
+      findPendingWork(objects, names, this.#simulation.outside.clock.wallMs())
     const ofUsers = () =>
       this.#phase === 'done' ? this.#users.findProblem() : `the users are still ${this.#phase}`
     await this.#simulation.eventually(
@@ -143,7 +143,7 @@ export class ActionPlayback {
 }
 
 /** Makes each logged error a violation, because components log errors only for what should never happen. */
-export function failingOnErrors(
+export function withErrorsAsViolations(
   simulation: Simulation,
   platform: Platform,
   process: { readonly name: string; readonly isAlive: boolean },

@@ -102,7 +102,7 @@ export class WriteTracker {
   }
 
   /** Records the URLs of writes. Only the URL shows a write's apiserver, and the term that it carried. */
-  tap(platform: Platform, process: string): Platform {
+  recordUrls(platform: Platform, process: string): Platform {
     const { network } = platform
     const tapped = (client: HttpClient): HttpClient => ({
       ...client,

@@ -61,7 +61,8 @@ function* leftoversOfMachine(observer: LifeObserver, all: readonly Pod[]): Itera
   const hasOwner = (path: string): boolean => all.some(({ metadata }) => path.includes(metadata.uid))
   for (const path of cgroupsOf(observer)) {
     const container = /[0-9a-f]{64}$/.exec(path)?.[0]
-    if (container ? !running.includes(container) : uidPattern.test(path) && !hasOwner(path)) yield path
+    const isLeftover = container ? !running.includes(container) : uidPattern.test(path) && !hasOwner(path)
+    if (isLeftover) yield path
   }
   for (const path of pathsIn(observer, '/run/runc')) if (!running.includes(nameOf(path))) yield path
   for (const path of pathsIn(observer, '/var/log/pods'))

@@ -152,7 +152,7 @@ export class Life<M extends LifeMachine = LifeMachine> {
       !machine.processes().some(({ name }) => name === event.target)
     )
       return []
-    // The store may fork if a member is put back from an old copy while another member is down. The reverted
+    // The store may fork if a member is reverted to an old copy while another member is down. The reverted
     // member forgets writes that had a majority only because of it.
     if (event.kind === 'old-copy' && event.when) ledger.forkRevision = ledger.highestRevision
     await (event.kind === 'operation' && perform ? perform(event) : operator.suffer(machine, event))

@@ -63,7 +63,7 @@ export function definitionProblems(definition: CustomResourceDefinition): FieldE
   if (spec === undefined) return [required('spec')]
   const names = spec.names
   const group = spec.group ?? ''
-  const text =
+  const preserveUnknownFieldsMessage =
     'cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead'
   return collect(
     metadata.name !== `${names?.plural ?? ''}.${group}` &&
@@ -76,7 +76,7 @@ export function definitionProblems(definition: CustomResourceDefinition): FieldE
     ),
     nameProblems(names, 'spec.names'),
     spec.conversion && conversionProblems(spec.conversion, 'spec.conversion'),
-    spec.preserveUnknownFields && invalidValue('spec.preserveUnknownFields', true, text),
+    spec.preserveUnknownFields && invalidValue('spec.preserveUnknownFields', true, preserveUnknownFieldsMessage),
     approvalProblems(definition),
     storedVersionProblems(spec, status?.storedVersions),
   )
@@ -101,7 +101,7 @@ function conversionProblems({ strategy, webhook }: CustomResourceConversion, at:
 }
 
 /** Validates a DNS label. Kind names may use mixed case. */
-function labelProblem(path: string, text: string, isKind: boolean): FieldErrors {
+function labelProblem(path: string, text: string, { isKind }: { readonly isKind: boolean }): FieldErrors {
   const problems = text === '' ? [] : dns1035LabelProblems(isKind ? text.toLowerCase() : text)
   if (problems.length === 0) return []
   const detail = problems.join(',')
@@ -114,10 +114,10 @@ function nameProblems(names: Partial<CustomResourceDefinitionNames> | undefined,
   const { plural = '', singular = '', kind = '', listKind = '', shortNames, categories } = names ?? {}
   const checkLabel = (at: string, name: string) => checkText(at, name, dns1035LabelProblems)
   return collect(
-    labelProblem(`${path}.plural`, plural, false),
-    labelProblem(`${path}.singular`, singular, false),
-    labelProblem(`${path}.kind`, kind, true),
-    labelProblem(`${path}.listKind`, listKind, true),
+    labelProblem(`${path}.plural`, plural, { isKind: false }),
+    labelProblem(`${path}.singular`, singular, { isKind: false }),
+    labelProblem(`${path}.kind`, kind, { isKind: true }),
+    labelProblem(`${path}.listKind`, listKind, { isKind: true }),
     checkEach(`${path}.shortNames`, shortNames, checkLabel),
     kind !== '' &&
       kind === listKind &&
@@ -212,17 +212,17 @@ function selectableFieldProblems(
       return [invalidValue(at, jsonPath, 'is an invalid path: array notation is not allowed')]
     const found = fieldPathSchema(jsonPath, asSchema(root))
     if ('problem' in found) return [invalidValue(at, jsonPath, `is an invalid path: ${found.problem}`)]
-    const own: FieldError[] = []
+    const fieldErrors: FieldError[] = []
     if (jsonPath.startsWith('.metadata'))
-      own.push(invalidValue(at, jsonPath, 'must not point to fields in metadata'))
+      fieldErrors.push(invalidValue(at, jsonPath, 'must not point to fields in metadata'))
     if (!['string', 'boolean', 'integer'].includes(found.schema.type ?? '')) {
       const text =
         'must point to a field of type string, boolean or integer. Enum string fields and strings with formats are allowed.'
-      own.push(invalidValue(at, jsonPath, text))
+      fieldErrors.push(invalidValue(at, jsonPath, text))
     }
-    if (seen.has(jsonPath)) own.push(duplicate(at, jsonPath))
+    if (seen.has(jsonPath)) fieldErrors.push(duplicate(at, jsonPath))
     seen.add(jsonPath)
-    return own
+    return fieldErrors
   })
   return seen.size > selectableFieldsMax
     ? [...problems, tooMany(path, seen.size, selectableFieldsMax)]
@@ -268,7 +268,7 @@ function storedVersionProblems(
     .filter(isDefined)
 }
 
-/** Fields that stored objects depend on are immutable. */
+/** A field is immutable if existing custom resources depend on it. */
 export function definitionUpdateProblems(
   { spec: next }: CustomResourceDefinition,
   { spec: previous, status }: CustomResourceDefinition,

@@ -136,11 +136,13 @@ function checkNumber(value: number, schema: CrdSchema, path: string): Result {
   if (multipleOf !== undefined && !isMultiple(value, multipleOf))
     report(`should be a multiple of ${multipleOf}`)
   if (minimum !== undefined) {
-    if (schema.exclusiveMinimum === true ? exact <= minimum : exact < minimum)
+    const isTooSmall = schema.exclusiveMinimum === true ? exact <= minimum : exact < minimum
+    if (isTooSmall)
       report(`should be greater than ${schema.exclusiveMinimum === true ? '' : 'or equal to '}${minimum}`)
   }
   if (maximum !== undefined) {
-    if (schema.exclusiveMaximum === true ? exact >= maximum : exact > maximum)
+    const isTooLarge = schema.exclusiveMaximum === true ? exact >= maximum : exact > maximum
+    if (isTooLarge)
       report(`should be less than ${schema.exclusiveMaximum === true ? '' : 'or equal to '}${maximum}`)
   }
   return { problems, matches: problems.length === 0 ? 1 : 0 }

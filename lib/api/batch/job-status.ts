@@ -144,7 +144,10 @@ function indexProblems(
   if (!completed) return [invalidValue('status.completedIndexes', completedIndexes, form)]
   if (!failed) return [invalidValue('status.failedIndexes', failedIndexes, form)]
   const all = [...completed, ...failed].sort(([a], [b]) => a - b)
-  const overlap = all.find(([first], index) => first <= (all[index - 1]?.[1] ?? -1))
+  const overlap = all.find(([first], index) => {
+    const previous = all[index - 1]
+    return previous !== undefined && first <= previous[1]
+  })
   return collect(
     overlap &&
       invalidValue(

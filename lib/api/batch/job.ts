@@ -92,7 +92,8 @@ function validateUpdate(next: Job, previous: Job, { gates }: Features): readonly
   const isIdle =
     before?.suspend === true && !active && (isUnstarted || isConditionTrue(conditions, 'Suspended'))
   let template = before?.template
-  if (gates.MutableSchedulingDirectivesForSuspendedJobs ? isIdle : isUnstarted)
+  const canChangeScheduling = gates.MutableSchedulingDirectivesForSuspendedJobs ? isIdle : isUnstarted
+  if (canChangeScheduling)
     template = withSchedulingOf(template, after?.template)
   if (gates.MutablePodResourcesForSuspendedJobs && isIdle)
     template = withResourcesOf(template, after?.template)

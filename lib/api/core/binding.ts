@@ -10,6 +10,7 @@ export const bindings = defineKind<Binding>({
   resource: 'bindings',
   namespaced: true,
   definition: 'io.k8s.api.core.v1.Binding',
+  // Creating a Binding updates its pod, and stores no object of this kind.
   isAction: true,
   verbs: ['create'],
   columns: nameAndAge(),

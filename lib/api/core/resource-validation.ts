@@ -120,7 +120,8 @@ function requestProblems(
     tryParseQuantity(request) ?? zeroQuantity,
     tryParseQuantity(limit) ?? zeroQuantity,
   )
-  if (isExact ? order === 0 : order <= 0) return []
+  const isWithinLimit = isExact ? order === 0 : order <= 0
+  if (isWithinLimit) return []
   return [
     invalidValue(
       `${field}.requests`,

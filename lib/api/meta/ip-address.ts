@@ -83,7 +83,9 @@ function parseIpv6Number(text: string): bigint | undefined {
   if (halves.length > 2) return undefined
   const [head = [], tail = []] = halves.map((half) => (half === '' ? [] : half.split(':')))
   const missing = 8 - head.length - tail.length
-  if (halves.length === 2 ? missing < 1 : missing !== 0) return undefined
+  // `::` stands for at least one group. Without it, all eight groups must be present.
+  const hasValidLength = halves.length === 2 ? missing >= 1 : missing === 0
+  if (!hasValidLength) return undefined
   const groups = [...head, ...Array.from({ length: missing }, () => '0'), ...tail]
   if (!groups.every((group) => /^[0-9a-f]{1,4}$/i.test(group))) return undefined
   return groups.reduce((sum, group) => (sum << 16n) | BigInt(`0x${group}`), 0n)

@@ -23,7 +23,7 @@ export class ApiError extends Error {
   }
 }
 
-/** The group and resource ("pods") that an error refers to. `invalid` uses the kind ("Pod") instead. */
+/** The group and resource ("pods") that an error refers to. For `invalid()`, pass the kind ("Pod"). */
 export interface ErrorSubject {
   readonly group: string
   readonly resource: string

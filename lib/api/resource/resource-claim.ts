@@ -43,7 +43,7 @@ type Claim = ResourceV1ResourceClaim
 /** The number of pods that can share a claim. */
 export const consumersMax = 256
 
-/** Identifies one allocation of a device, which may have several. */
+/** Identifies one allocation of a device. A shared device has several allocations. */
 export function shareIdOf(share: DeviceName & { readonly shareID?: string | undefined }): string {
   return `${deviceIdOf(share)}/${share.shareID ?? ''}`
 }
@@ -62,7 +62,9 @@ function setDefaults(claim: Claim): Claim {
  */
 function prepareForStatusUpdate(next: Claim, previous: Claim): Claim {
   const { status } = next
-  if (status?.allocation || !status?.devices) return next
+  if (!status?.devices) return next
+  const isAllocated = Boolean(status.allocation)
+  if (isAllocated) return next
   const released = previous.status?.allocation?.devices?.results?.map(shareIdOf) ?? []
   const left = status.devices.filter((device) => !released.includes(shareIdOf(device)))
   return withFields(next, { status: withFields(status, { devices: left.length > 0 ? left : undefined }) })
@@ -75,7 +77,7 @@ function shareIdProblems(id: string): readonly string[] {
 function validateStatusUpdate({ metadata, spec, status = {} }: Claim, previous: Claim): FieldErrors {
   const { allocation, reservedFor = [], devices } = status
   const before = previous.status ?? {}
-  const isAdded = reservedFor.some(({ uid }) => !before.reservedFor?.some((known) => known.uid === uid))
+  const hasNewConsumer = reservedFor.some(({ uid }) => !before.reservedFor?.some((known) => known.uid === uid))
   const allocated = allocation?.devices?.results?.map(shareIdOf) ?? []
   const field = 'status.reservedFor'
   return collect(
@@ -87,7 +89,7 @@ function validateStatusUpdate({ metadata, spec, status = {} }: Claim, previous: 
     reservedFor.length > 0 &&
       !allocation &&
       forbiddenField(field, 'may not be specified when `allocation` is not set'),
-    isAdded &&
+    hasNewConsumer &&
       metadata.deletionTimestamp !== undefined &&
       forbiddenField(field, 'new entries may not be added while `deletionTimestamp` is set'),
     allocation && before.allocation && immutableProblems(allocation, before.allocation, 'status.allocation'),
@@ -176,7 +178,7 @@ export const resourceClaims = defineKind<Claim>({
   setDefaults,
   prepareForStatusUpdate,
   validate: ({ spec }, features) => claimSpecProblems('spec', spec, features),
-  // The spec is immutable, so its selectors need not be compiled again.
+  // Skip `validate` on updates. The spec is immutable, so its selectors need not be compiled again.
   judgesChanges: true,
   validateUpdate: (next, previous) => immutableProblems(next.spec, previous.spec, 'spec'),
   validateStatusUpdate,

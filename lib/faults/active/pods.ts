@@ -120,7 +120,8 @@ export function admitWithSimulatedPods(fault: ParsedFault): void {
   const pod = targets.find((one) => one.kind === 'pod')
   const attempted = `cannot ${fault.kind} ${(pod ?? targets[0])?.name}`
   const found = 'pods are simulated in this cluster, so they can only be killed; this needs the runc runtime'
-  if (pod ? fault.kind !== 'kill' : needsRealPods(fault.kind))
+  const isUnsupported = pod ? fault.kind !== 'kill' : needsRealPods(fault.kind)
+  if (isUnsupported)
     throw new FaultRefused('E_USAGE', attempted, found)
   if (pod && targetUidOf(pod) === undefined)
     throw new PodRefused('E_NOT_RUNNING', attempted, 'no node runs such a pod')

@@ -3,8 +3,8 @@
 const nanosByUnit: ReadonlyMap<string, bigint> = new Map([
   ['ns', 1n],
   ['us', 1000n],
-  ['µs', 1000n],
-  ['μs', 1000n],
+  ['µs', 1000n], // U+00B5, the micro sign
+  ['μs', 1000n], // U+03BC, the Greek letter mu
   ['ms', 1_000_000n],
   ['s', 1_000_000_000n],
   ['m', 60_000_000_000n],
@@ -25,10 +25,13 @@ export function parseDurationNanos(text: string): bigint | undefined {
   const part = /(\d*)(?:\.(\d*))?(ns|us|µs|μs|ms|s|m|h)/y
   let nanos = 0n
   while (part.lastIndex < body.length) {
-    const [, whole = '', fraction = '', unit = ''] = part.exec(body) ?? []
+    const match = part.exec(body)
+    if (!match) return undefined
+    const [, whole = '', fraction = '', unit = ''] = match
+    const digits = `${whole}${fraction}`
     const size = nanosByUnit.get(unit)
-    if (size === undefined || whole + fraction === '') return undefined
-    nanos += (BigInt(whole + fraction) * size) / 10n ** BigInt(fraction.length)
+    if (size === undefined || digits === '') return undefined
+    nanos += (BigInt(digits) * size) / 10n ** BigInt(fraction.length)
   }
   return text.startsWith('-') ? -nanos : nanos
 }

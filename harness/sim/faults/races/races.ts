@@ -29,7 +29,7 @@ import { pick, type Random } from '../../../../lib/platform/random.ts'
 import type { SimProcess } from '../../../../lib/platform/sim/index.ts'
 import type { StoreClient } from '../../../../store/client/index.ts'
 import { hasPrecondition, preconditionOf } from '../../../checkers/invariants/monitor.ts'
-import { collector } from '../../../workloads/applications.ts'
+import { garbageCollectorName } from '../../../workloads/applications.ts'
 import type { RequestFaults } from '../request-faults.ts'
 import type { Simulation } from '../../run/simulation.ts'
 import { noteRequest } from '../../search/focus/probes.ts'
@@ -372,7 +372,7 @@ function siteOf(
   verb: string,
   { kind, subresource }: Collection & { subresource?: string },
 ): string {
-  const resource = author === accountOf(collector) ? 'objects' : kind.resource
+  const resource = author === accountOf(garbageCollectorName) ? 'objects' : kind.resource
   return `${author} ${verb} ${resource}${subresource ? `/${subresource}` : ''}`
 }
 
@@ -382,7 +382,7 @@ function siteOf(
  * kind are left out, because each kind would need a targeted run of its own.
  */
 function isLiveList({ author }: Sender, { namespace }: Collection): boolean {
-  const listsAllKinds = [collector, 'namespace-controller'].map(accountOf).includes(author)
+  const listsAllKinds = [garbageCollectorName, 'namespace-controller'].map(accountOf).includes(author)
   return namespace !== undefined && author.endsWith('-controller') && !listsAllKinds
 }
 

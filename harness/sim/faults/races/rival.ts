@@ -27,7 +27,7 @@ export interface RivalOptions {
   readonly objects: ObjectLog
   readonly api: ComponentClient
   /** Whether the garbage collector runs. Without it, only a background deletion can finish. */
-  readonly hasCollector: boolean
+  readonly hasGarbageCollector: boolean
 }
 
 export class Rival {
@@ -41,11 +41,11 @@ export class Rival {
   #changeCount = 0
 
   constructor(
-    { objects, api, hasCollector }: RivalOptions,
+    { objects, api, hasGarbageCollector }: RivalOptions,
     { random, clock }: Pick<Platform, 'random' | 'clock'>,
   ) {
     this.#clock = clock
-    this.#policies = hasCollector ? ['Background', 'Background', 'Foreground', 'Orphan'] : ['Background']
+    this.#policies = hasGarbageCollector ? ['Background', 'Background', 'Foreground', 'Orphan'] : ['Background']
     this.#objects = objects
     this.#api = api
     this.#random = random

@@ -12,7 +12,7 @@ import {
 import type { SimProcess } from '../../../../lib/platform/sim/index.ts'
 import { Audit } from '../../../checkers/audit/audit.ts'
 import { guestName } from '../../../workloads/user.ts'
-import { failingOnErrors, namespacePrefix } from '../../run/playback.ts'
+import { withErrorsAsViolations, namespacePrefix } from '../../run/playback.ts'
 import { planeNames } from '../../scenarios/scenario.ts'
 import type { Simulation } from '../../run/simulation.ts'
 import { Slot } from '../../run/slot.ts'
@@ -32,7 +32,7 @@ export function addApiservers(
   const gates = new Map(planeNames.apiservers.map((name) => [name, { isClosed: false }]))
   for (const [name, gate] of gates) {
     const start = (process: SimProcess) =>
-      startSimApiserver(failingOnErrors(simulation, process.platform, process), {
+      startSimApiserver(withErrorsAsViolations(simulation, process.platform, process), {
         name,
         ...configOf(process, gate),
       })

@@ -22,10 +22,10 @@ import { type SimProcess, simTokenKey } from '../../../../lib/platform/sim/index
 import { guardService } from '../../../../lib/platform/sim/zombie-guard.ts'
 import { describeDifference, isAlike } from '../../../checkers/audit/write-checks.ts'
 import { type UserAction, workloadsOf } from '../../../workloads/actions.ts'
-import { collector } from '../../../workloads/applications.ts'
+import { garbageCollectorName } from '../../../workloads/applications.ts'
 import { networkPoliciesWorkload } from '../../../workloads/network-policies.ts'
 import type { RequestFaults } from '../../faults/request-faults.ts'
-import { failingOnErrors, ActionPlayback } from '../../run/playback.ts'
+import { withErrorsAsViolations, ActionPlayback } from '../../run/playback.ts'
 import { type RaceOptions, Races } from '../../faults/races/races.ts'
 import { planeNames } from '../../scenarios/scenario.ts'
 import type { Simulation } from '../../run/simulation.ts'
@@ -45,12 +45,17 @@ const certificate = '-----BEGIN CERTIFICATE-----\nMAcwADAAAwEA\n-----END CERTIFI
 /** Expected after a restart: a controller-manager creates its controllers' accounts and tokens. */
 const startupWrites = /\/namespaces\/kube-system\/serviceaccounts/
 const candidateNames = [...planeNames.controllerManagers, ...planeNames.schedulers]
+/** The controller-managers share one Lease, and the schedulers share another. */
+const leaseCount = 2
 
 export interface ControllersClusterOptions {
   readonly objects: ObjectLog
   readonly actions: readonly UserAction[]
   readonly userClients: readonly ComponentClient[]
-  /** Wraps or replaces a component's client of the real apiservers, and puts `adjust` around its backend. */
+  /**
+   * Returns the client that a component uses. With real apiservers it wraps `client`, and otherwise it is a
+   * client of the model API. In both cases, `adjust` wraps the backend of the returned client.
+   */
   readonly connect: (
     process: SimProcess,
     client: ComponentClient,
@@ -60,7 +65,7 @@ export interface ControllersClusterOptions {
   readonly faults: RequestFaults
   readonly targetState?: RaceOptions['targetState']
   readonly terminateMs: number
-  /** Enabled whatever the actions are. */
+  /** Controllers to enable even if no action needs them. */
   readonly controllers?: readonly string[]
 }
 
@@ -86,7 +91,7 @@ export class ControllersCluster {
       faults,
       api: defined(clients.at(-1), 'a client'),
       targetState: options.targetState,
-      hasCollector: controllers.includes(collector),
+      hasGarbageCollector: controllers.includes(garbageCollectorName),
     })
     const hasPolicies = workloadsOf(actions).includes(networkPoliciesWorkload)
     this.#proxy = hasPolicies ? new ModelProxy(simulation, objects) : undefined
@@ -134,8 +139,9 @@ export class ControllersCluster {
       if (changes.length <= changesMax / 2) return
       count += changes.slice(next).filter(isSignificant).length
       next = changes.length
-      // Release the hidden watches before reporting a violation. A controller that has not seen an owner's
-      // deletion is right to keep replacing the objects that the garbage collector deletes.
+      // Before reporting a violation, deliver the watch events that `races` is holding back. A controller
+      // that has not seen an owner's deletion is right to keep replacing the objects that the garbage
+      // collector deletes.
       if (count > changesMax / 2) this.races.releaseWatches()
       if (count > changesMax)
         this.#simulation.violate(
@@ -152,6 +158,7 @@ export class ControllersCluster {
   async settle(): Promise<void> {
     const simulation = this.#simulation
     const { objects, faults } = this.#options
+    // The callback returns a reason to keep waiting, or undefined once the cluster has converged.
     await this.#playback.converge(() => {
       const isNominated = objects
         .list(pods)
@@ -162,7 +169,8 @@ export class ControllersCluster {
       if (simulation.world.nowMs < faults.recoveredMs() + waitMs) return 'a fault still has effects'
       const last = objects.changes.findLast(isSignificant)
       const isQuiet = !last || simulation.world.nowMs - last.atMs > waitMs
-      return isQuiet ? this.#containers.findMismatch() : `${last.kind.kind} ${last.key} keeps changing`
+      if (!isQuiet) return `${last.kind.kind} ${last.key} keeps changing`
+      return this.#containers.findMismatch()
     })
     objects.onChange((change) => {
       if (!isSignificant(change)) return
@@ -177,22 +185,23 @@ export class ControllersCluster {
     this.leaseHolders.onWrite = (lease, request) => {
       // Allow attempts to create a pod in a namespace with a quota, because only the apiserver knows whether
       // the quota admits the pod.
-      const isLimited = objects
+      const isPodCreateUnderQuota = objects
         .list(resourceQuotas)
         .some(({ metadata }) => request.endsWith(`/${metadata.namespace}/pods`))
-      if (lease === controllerManagerLeaseName && !isLimited && !startupWrites.test(request))
+      if (lease === controllerManagerLeaseName && !isPodCreateUnderQuota && !startupWrites.test(request))
         simulation.violate('restart', `after convergence, ${request}`)
     }
     const slots = [...candidateNames, ...planeNames.nodes].map((name) => simulation.slots.get(name))
-    const restarts = slots.map((slot) => slot?.takeDown('stop'))
+    // Stop all components.
+    const restartCallbacks = slots.map((slot) => slot?.takeDown('stop'))
     await simulation.eventually(
       'the components to stop',
       60_000,
       () => slots.find((slot) => slot?.isAlive)?.name,
     )
-    for (const restart of restarts) restart?.()
+    for (const restart of restartCallbacks) restart?.()
     await simulation.eventually('new leaders', 60_000, () =>
-      this.leaseHolders.leaders().length === 2 ? undefined : 'there are none',
+      this.leaseHolders.leaders().length === leaseCount ? undefined : 'not every Lease has a holder',
     )
     await simulation.sleep(quietMs)
   }
@@ -218,13 +227,15 @@ export class ControllersCluster {
             process: name,
             term: this.leaseHolders.termOf(process),
           }),
-          (backend) =>
-            this.#playback.notingDecisions(
-              this.#playback.writes.wrap(this.races.wrap(backend, { process, role, author }), process),
-            ),
+          (backend) => {
+            const withRaces = this.races.wrap(backend, { process, role, author })
+            const withTrackedWrites = this.#playback.writes.wrap(withRaces, process)
+            return this.#playback.notingDecisions(withTrackedWrites)
+          },
         )
+      const recordingPlatform = this.#playback.writes.recordUrls(platform, name)
       return {
-        platform: failingOnErrors(this.#simulation, this.#playback.writes.tap(platform, name), process),
+        platform: withErrorsAsViolations(this.#simulation, recordingPlatform, process),
         name,
         apiservers: planeNames.apiservers,
         wrap,
@@ -241,8 +252,8 @@ export class ControllersCluster {
 }
 
 /**
- * Whether a change shows that a component still has work. Heartbeats do not, nor does a node's periodic list
- * of images, a new text for the same condition, or an account that a controller creates for itself.
+ * Whether a change shows that a component still has work. Ignores heartbeats, a node's list of images, a
+ * condition's `message`, and the ServiceAccounts that controllers create for themselves in kube-system.
  */
 function isSignificant({ kind, key, before, after }: ObjectChange): boolean {
   if (
@@ -250,12 +261,12 @@ function isSignificant({ kind, key, before, after }: ObjectChange): boolean {
     (kind.kind === 'ServiceAccount' && key.startsWith('kube-system/'))
   )
     return false
-  const essenceOf = (object: unknown): unknown => JSON.parse(JSON.stringify(object, essentialField))
-  return !before || !after || !isAlike(essenceOf(before), essenceOf(after))
+  const withoutIgnoredFields = (object: unknown): unknown => JSON.parse(JSON.stringify(object, comparedValueOf))
+  return !before || !after || !isAlike(withoutIgnoredFields(before), withoutIgnoredFields(after))
 }
 
 /** The value of a field for comparison. Conditions are a map by type, so their order means nothing. */
-function essentialField(field: string, value: unknown): unknown {
+function comparedValueOf(field: string, value: unknown): unknown {
   if (field === 'message' || field === 'images') return undefined
   if (field !== 'conditions' || !isArray(value)) return value
   return Object.fromEntries(value.map((condition) => [String(fieldOf(condition, 'type')), condition]))

@@ -18,7 +18,7 @@ import { ModelStore } from '../../../../store/model/model-store.ts'
 import { checkScenario, oneOf } from '../../../workloads/scenario-rules.ts'
 import { noRequestFaults, RequestFaults } from '../../faults/request-faults.ts'
 import { ModelLink } from '../../run/model-link.ts'
-import { failingOnErrors } from '../../run/playback.ts'
+import { withErrorsAsViolations } from '../../run/playback.ts'
 import { Simulation } from '../../run/simulation.ts'
 import { Slot } from '../../run/slot.ts'
 import { addApiservers } from '../api/apiservers.ts'
@@ -145,7 +145,7 @@ class TroubledCluster {
     this.#user = simApiClient({ platform: simulation.outside, apiservers }, adminIdentity, 'user')
     this.#api = new TroubledApi(simulation.outside.clock, this.#user, scenario.brokenKind)
     const start = (process: SimProcess) => {
-      const platform = failingOnErrors(simulation, process.platform, process)
+      const platform = withErrorsAsViolations(simulation, process.platform, process)
       const wrap = (client: ComponentClient): ComponentClient => this.#api.wrap(client)
       const witness = witnessController(this.#user, () => {
         this.#hasWitnessWoken = true

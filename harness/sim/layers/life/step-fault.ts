@@ -71,8 +71,10 @@ export class StepFault {
       .processes()
       .filter(({ name }) => isOfKind(name, 'store', 'apiserver'))
       .map(({ name }) => name)
-    for (const each of fault.target === 'members' ? observer.site.machines : [machine])
-      for (const target of fault.kind === 'pause' ? servers : [`${pid}`])
+    const hitMachines = fault.target === 'members' ? observer.site.machines : [machine]
+    const hitProcesses = fault.kind === 'pause' ? servers : [`${pid}`]
+    for (const each of hitMachines)
+      for (const target of hitProcesses)
         void operator.suffer(each, { ...fault, target })
   }
 }

@@ -162,7 +162,8 @@ export class RaftCoreCluster implements Administration {
     else if (random.int(4) === 0) this.serve()
     else {
       const count = pick(random, [1, 1, 1, 3])
-      for (const member of random.int(8) === 0 ? [anyone] : this.#leaders())
+      const proposers = random.int(8) === 0 ? [anyone] : this.#leaders()
+      for (const member of proposers)
         member.running?.after(0, (core) => {
           for (let left = count; left > 0; left -= 1) this.#propose(core)
         })

@@ -187,7 +187,8 @@ export class CoreContract {
     if (result.accepted)
       this.#simulation.world.log(core.id, 'info', 'proposed a change', { ...change, ...result })
     const mayAccept = isValid && role.kind === 'leader' && !role.transfer && isVoter(confState, core.id)
-    if (result.accepted ? !mayAccept : isValid && result.isFinal)
+    const isWrongResponse = result.accepted ? !mayAccept : isValid && result.isFinal
+    if (isWrongResponse)
       this.#simulation.violate(
         'membership',
         `${core.id} responded to ${JSON.stringify(change)} with ${JSON.stringify(result)}`,

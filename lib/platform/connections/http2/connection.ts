@@ -382,7 +382,8 @@ export class Http2Connection implements StreamOwner {
     const stream = this.#streams.get(id)
     if (stream !== undefined) return stream
     const isPast = this.#role.kind === 'server' ? id <= this.#lastPeerId : id < this.#nextId
-    if (id === 0 || !(isPast || this.#state !== 'open'))
+    const mayHaveExisted = isPast || this.#state !== 'open'
+    if (id === 0 || !mayHaveExisted)
       throw new Http2Error(http2ErrorCodes.protocolError, `a frame of stream ${id}, which was never opened`)
     return undefined
   }

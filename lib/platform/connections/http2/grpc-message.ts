@@ -57,7 +57,8 @@ export class MessageReader {
     if (this.#bytes > 0) {
       this.#pieces.push(bytes)
       this.#bytes += bytes.length
-      if (this.#neededBytes > 0 ? this.#bytes < this.#neededBytes : this.#bytes < prefixBytes) return
+      const awaitedBytes = this.#neededBytes > 0 ? this.#neededBytes : prefixBytes
+      if (this.#bytes < awaitedBytes) return
       bytes = Buffer.concat(this.#pieces, this.#bytes)
       this.#pieces = []
       this.#bytes = 0
