@@ -14,7 +14,7 @@ import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
 export interface OwnerParts {
   readonly authorizer: Authorizer
-  /** Also finds custom and aggregated kinds. */
+  /** Finds the resource of a kind, including custom and aggregated kinds. */
   readonly findResource: (kind: GroupVersionKind) => Promise<Resource | undefined>
 }
 

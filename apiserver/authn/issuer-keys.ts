@@ -93,7 +93,7 @@ export class IssuerKeys {
   }
 }
 
-/** Also returns false if the key type does not match the algorithm. */
+/** Verifies the signature. Returns false if the key type does not match the algorithm. */
 function isSignedBy(
   crypto: Crypto,
   by: { readonly method: SignMethod; readonly publicKey: string },

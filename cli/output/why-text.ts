@@ -2,7 +2,7 @@
 import type { SchedulingExplanation } from '../../scheduler/index.ts'
 import { renderTable } from './table.ts'
 
-/** Also the JSON of `skedia why --json`. */
+/** What `skedia why` reports. `--json` prints this object. */
 export interface WhyReport {
   /** `namespace/name` */
   readonly pod: string

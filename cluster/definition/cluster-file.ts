@@ -116,7 +116,7 @@ export type MachineRole = 'control-plane' | 'worker'
 
 /** One machine of a cluster that spans several. */
 export interface MachineRecord {
-  /** Also the number of its processes and its node. */
+  /** The machine's number, which also appears in the names of its processes and its node. */
   readonly number: number
   readonly role: MachineRole
   readonly address: string

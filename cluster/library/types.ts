@@ -159,7 +159,7 @@ export interface Cluster {
   readonly client: ApiClient
   /** The administrator's kubeconfig, as YAML. @throws in `sim`, which has no address */
   readonly kubeconfig: string
-  /** The same as a file, which is removed when the cluster closes. @throws in `sim` */
+  /** A file with that kubeconfig, which is removed when the cluster closes. @throws in `sim` */
   readonly kubeconfigPath: string
   readonly faults: Faults
   /**

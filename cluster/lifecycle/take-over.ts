@@ -142,8 +142,8 @@ async function handOver(
     const attempt = { platform, dir, signal, timeoutMs, lock: openStoreLock(platform, managed, 'upgrade') }
     await runOperation(attempt, newEntry(intent), upgradeOperation({ managed, old, store, intent, onMoved }))
   } catch (cause) {
-    // If the old supervisor has exited and this one runs every process, this one must go on despite the
-    // error.
+    // If the old supervisor has exited and the new supervisor runs every process, the new supervisor must
+    // go on despite the error.
     if (!old.isAlive() && managed.supervisor.views().every(({ phase }) => phase !== 'stopped')) return
     if (!(cause instanceof CliError)) throw cause
     throw new CliError({

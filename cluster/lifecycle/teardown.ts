@@ -73,9 +73,9 @@ async function requestStop(platform: Platform, found: FoundCluster): Promise<num
 }
 
 /**
- * Waits for a supervisor that holds the lock but has no control file, as it does while it starts and while it
- * waits for its pods to stop. Its children must not be killed as orphans meanwhile. Nor must the supervisor
- * itself, which has a child's label if it used to be the watchdog.
+ * Waits for a supervisor that holds the lock but has no control file. A supervisor is in that state while it
+ * starts, and while it waits for its pods to stop. Meanwhile, neither the supervisor nor its children may be
+ * killed as orphans. A supervisor that used to be the watchdog still has a child's label.
  */
 async function awaitLockHolder(platform: Platform, found: FoundCluster, isPurge: boolean): Promise<void> {
   const hasNoControlFile = () => !platform.files.exists(clusterPaths(found.dir).control)

@@ -155,8 +155,8 @@ export function parseHeartbeat(line: string): Predecessor {
 
 /**
  * Kills a silent supervisor: soon if a signal has stopped it, later if it is blocked, and later still if it
- * is busy. A recovery rewrites the whole store, so during one a busy supervisor is never killed. Silence is
- * counted in checks and not read from a clock, because the whole machine may have been suspended.
+ * is busy. A recovery rewrites the whole store, so a busy supervisor is never killed during a recovery.
+ * Silence is counted in checks and not read from a clock, because the whole machine may have been suspended.
  * @returns a function that cancels the checks
  */
 function killWhenFrozen(

@@ -33,8 +33,8 @@ export interface Writes {
   update<T extends ApiObject>(resource: Resource<T>, object: NoInfer<T>): Promise<Persisted<T>>
   updateStatus<T extends ApiObject>(resource: Resource<T>, object: NoInfer<T>): Promise<Persisted<T>>
   /**
-   * Updates the object if it has a resourceVersion, and otherwise creates it. It is no error if someone else
-   * has just created or deleted it, because that change queues the key again.
+   * Updates the object if it has a resourceVersion, and otherwise creates it. The call does not fail if
+   * someone else has just created or deleted the object, because that change queues the key again.
    */
   publish<T extends ApiObject>(resource: Resource<T>, object: NoInfer<T>): Promise<void>
   /**

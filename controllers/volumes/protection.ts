@@ -1,6 +1,6 @@
 /**
- * PVC and PV protection. A finalizer keeps a PVC while a pod uses it, and a PV while it is bound. It is also
- * added to objects that lack it.
+ * PVC and PV protection. A finalizer keeps a PVC while a pod uses it, and a PV while it is bound. The
+ * controllers also add the finalizer to objects that lack it.
  *
  * Source: Kubernetes pkg/controller/volume/{pvcprotection,pvprotection}.
  */

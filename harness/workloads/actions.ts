@@ -97,7 +97,7 @@ export function* simplerActions(actions: readonly UserAction[]): Generator<reado
       yield actions.with(index, { ...action, values: value })
 }
 
-/** The same action, but without reading other namespaces. */
+/** Returns a variant of `action` that reads no other namespace. */
 export function inOwnNamespace(action: UserAction): UserAction {
   const { values } = action
   return values['isClusterWide'] ? { ...action, values: { ...values, isClusterWide: false } } : action

@@ -165,7 +165,7 @@ function simultaneousFaults(
   return fc.tuple(effects, groups).map(([effect, names]) => names.map((target) => ({ ...effect, target })))
 }
 
-/** The same schedules, which shrink as those of `schedules` do. */
+/** Generates the schedules of `source`, and shrinks them in the same way as `schedules` does. */
 export function shrinkable(source: fc.Arbitrary<Schedule>): fc.Arbitrary<Schedule> {
   return new ScheduleArbitrary(source)
 }

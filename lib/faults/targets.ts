@@ -8,7 +8,7 @@ export interface ComponentReplica {
   readonly name: string
   /** Such as `follower`, `down` or `paused`. */
   readonly state: string
-  /** It leads the store, or holds its component's Lease. */
+  /** Whether the process leads the store, or holds its component's Lease. */
   readonly isLeading?: boolean | undefined
   readonly isCut?: boolean | undefined
 }

@@ -39,7 +39,7 @@ export interface Disk extends FileTree {
   replaceFile(path: string, bytes: Uint8Array): void
   /** Names in a directory, sorted; empty when it does not exist. */
   list(directory: string): readonly string[]
-  /** Also creates missing parents. What it creates is durable. */
+  /** Creates the directory and any missing parents. The new directories are durable. */
   makeDirectory(directory: string): void
   syncDirectory(directory: string): void
   /** Asynchronously renames, then syncs the directory of `to`. */

@@ -117,7 +117,7 @@ async function stage(managed: ManagedCluster, { path, undoPath }: Reset): Promis
   })
 }
 
-/** Also removes the temporary files of a backup that was interrupted. */
+/** Removes old undo backups, and the temporary files of a backup that was interrupted. */
 function pruneUndoBackups({ platform: { files }, paths }: ManagedCluster, { path, undoPath }: Reset): void {
   if (!files.exists(paths.backups)) return
   const own = files

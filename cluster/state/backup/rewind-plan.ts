@@ -36,7 +36,7 @@ export function restoredOf(saved: KeyValues): Map<string, Uint8Array> {
   return new Map([...saved].filter(([key, value]) => !isIgnored(key, value) && !volatile.test(key)))
 }
 
-/** The same objects without the pods that mount a claim. */
+/** Returns `objects` without the pods that mount a claim. */
 export function* withoutClaimUsers(objects: KeyValues): Sliced<KeyValues> {
   const mountsClaim = (value: Uint8Array) =>
     parse<Pod>(value)?.spec?.volumes?.some((volume) => volume.persistentVolumeClaim ?? volume.ephemeral)

@@ -28,7 +28,7 @@ const specialBlocks: readonly { readonly text: string; readonly blocks: readonly
   ([text, ranges]) => ({ text, blocks: ranges.map(parseIpBlock).filter((block) => block !== undefined) }),
 )
 
-/** Also rejects unspecified, loopback and link-local addresses, which are unsafe as traffic targets. */
+/** Requires an IP address that is safe as a traffic target: not unspecified, loopback or link-local. */
 export function nonSpecialIpProblems(field: string, text: string): readonly FieldError[] {
   const address = parseIpAddress(text)
   if (address === undefined) return ipAddressProblems(field, text)

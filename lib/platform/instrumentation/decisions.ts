@@ -1,6 +1,6 @@
 /**
  * Tells the simulation when a component begins to decide something, such as one reconcile. The simulation
- * then checks that each irreversible action of that decision rests on data from after its start.
+ * then checks that each irreversible action of that decision uses data from after the decision began.
  */
 
 let observer: ((signal: AbortSignal) => void) | undefined

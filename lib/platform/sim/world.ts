@@ -27,7 +27,7 @@ const epochMs = 1_767_225_600_000
 const logLinesMax = 5000
 
 export interface SimMachine {
-  /** Also its host name on the network. */
+  /** The name, which is also the host name on the simulated network. */
   readonly name: string
   readonly clock: SimClock
   readonly disk: SimDisk
