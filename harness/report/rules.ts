@@ -68,7 +68,7 @@ const rules: ReadonlyMap<string, string> = new Map(
     preconditions:
       "A component's write names the uid or resourceVersion of its object, so that it cannot hit a successor with the same name.",
     decisions:
-      'An irreversible action belongs to a reconcile, and rests on a state that is no older than that.',
+      'An irreversible action belongs to a reconcile, and uses data that is no older than that reconcile.',
     restart: 'Once the cluster has converged, a restarted component finds nothing to change.',
     'own writes': 'A kubelet never bases an update on a version that it has itself replaced.',
     'hot loop': 'A controller does not repeat a request without pause.',

@@ -57,7 +57,7 @@ export async function createRoots(
 }
 
 export function bundleEntriesOf(bundle: string): readonly string[] {
-  return bundle.split(/\n{2,}/).flatMap((entry) => entry.trim() || [])
+  return bundle.split(/\n{2,}/).map((entry) => entry.trim()).filter((entry) => entry !== '')
 }
 
 export function bundleOf(entries: readonly string[]): string {

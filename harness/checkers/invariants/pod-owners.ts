@@ -235,7 +235,7 @@ function replicaInvariant(kind: Kind<Unsaved<ReplicaSet>>): ControllerInvariant 
             active.length === desiredReplicasOf(set) || (isFull && active.length < desiredReplicasOf(set)),
             `has ${active.length} of ${desiredReplicasOf(set)} pods`,
           ) ??
-          unless(!orphan && active.every((pod) => selects(set, pod)), 'has a pod to adopt or release') ??
+          problemIf(orphan || active.some((pod) => !selects(set, pod)), 'has a pod to adopt or release') ??
           unless(
             observedGeneration === generation &&
               replicas === active.length &&

@@ -325,7 +325,9 @@ export const attachDetachInvariant: ControllerInvariant = {
       const claim = volume.spec.csi && claimOf(objects, volume)
       const wanted = objects
         .list(pods)
-        .flatMap((pod) => (claim && uses(pod, claim) && pod.spec.nodeName) || [])
+        .filter((pod) => claim && uses(pod, claim))
+.map(({ spec }) => spec.nodeName ?? '')
+.filter((nodeName) => nodeName !== '')
       const own = objects
         .list(volumeAttachments)
         .filter(({ spec }) => spec.source.persistentVolumeName === volume.metadata.name)
