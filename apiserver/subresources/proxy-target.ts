@@ -66,7 +66,10 @@ async function nodeTarget(parts: Parts, { scheme, name, port }: TargetName): Pro
   if (port === '' || portNumber(port) === kubelet.port)
     return { client: parts.kubelets, base: `https://${formatAddress(kubelet)}` }
   requireProxyable(kubelet.host)
-  return { client: parts.proxyClient, base: `${scheme}://${formatAddress({ ...kubelet, port: portNumber(port) })}` }
+  return {
+    client: parts.proxyClient,
+    base: `${scheme}://${formatAddress({ ...kubelet, port: portNumber(port) })}`,
+  }
 }
 
 async function podUrl(parts: Parts, request: ResourceExchange, target: TargetName): Promise<string> {

@@ -77,8 +77,7 @@ export async function resolveMachine(
       'skedia token --help',
     )
   const isDualStack = requested.ipFamily ? requested.ipFamily === 'dual' : existing?.network?.ipv6
-  if (isDualStack)
-    throw refusal('only IPv4 is supported', 'skedia up --ip-family ipv4')
+  if (isDualStack) throw refusal('only IPv4 is supported', 'skedia up --ip-family ipv4')
   if (existing?.machine) {
     const { registry, machine } = existing
     if (registry.machines.some((one) => one.address === address && one.number !== machine.number))

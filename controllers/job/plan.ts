@@ -99,7 +99,9 @@ function countPods(observed: ObservedJob, facts: JobFacts, outcome: JobOutcome |
   const succeeded = split(status.uncountedTerminatedPods?.succeeded)
   const failed = split(status.uncountedTerminatedPods?.failed)
   const alreadyRecorded = new Set([...succeeded.stillTracked, ...failed.stillTracked])
-  const releasable = facts.tracked.filter((pod) => !alreadyRecorded.has(podUidOf(pod)) && isReleasable(job, pod, facts, outcome))
+  const releasable = facts.tracked.filter(
+    (pod) => !alreadyRecorded.has(podUidOf(pod)) && isReleasable(job, pod, facts, outcome),
+  )
   const batchSizeMax = Math.max(uncountedMax - alreadyRecorded.size, 0)
   const batch = releasable.slice(0, batchSizeMax)
   const isFailure = outcome?.target === 'FailureTarget'
@@ -125,7 +127,9 @@ function countPods(observed: ObservedJob, facts: JobFacts, outcome: JobOutcome |
       active: active.length,
       ready: active.filter(isPodReady).length,
       terminating: terminating.length,
-      succeeded: isIndexed(job) ? facts.succeededIndexes.size : (status.succeeded ?? 0) + succeeded.releasedCount,
+      succeeded: isIndexed(job)
+        ? facts.succeededIndexes.size
+        : (status.succeeded ?? 0) + succeeded.releasedCount,
       failed: (status.failed ?? 0) + failed.releasedCount,
       ...indexTexts(job, facts),
       uncountedTerminatedPods: {
@@ -143,7 +147,12 @@ function countPods(observed: ObservedJob, facts: JobFacts, outcome: JobOutcome |
  * Whether the pod's finalizer can be removed. That is so once the pod or the Job has finished, except that a
  * failed pod is kept while its replacement still needs the pod's failure count.
  */
-function isReleasable(job: Job, pod: Pod, { predecessors }: JobFacts, outcome: JobOutcome | undefined): boolean {
+function isReleasable(
+  job: Job,
+  pod: Pod,
+  { predecessors }: JobFacts,
+  outcome: JobOutcome | undefined,
+): boolean {
   if (outcome || isSucceeded(pod) || job.metadata.deletionTimestamp !== undefined) return true
   if (!isFailed(pod, job)) return false
   const index = indexOf(pod)

@@ -50,7 +50,10 @@ t.test('the search and a direct procedure are inconclusive at each limit, which 
   for (const [name, limit] of Object.entries({ stepsMax: 10_000, timeoutMs: 5, memoryBytes: 100_000 })) {
     const limits = { [name]: limit, nowMs: () => ticks++ }
     t.match(check(crowdOf(30), queue, limits), { result: 'unknown', findings: name })
-    t.match(checkAgainstModel(long, models.register(), limits), { result: 'unknown', inconclusiveReason: name })
+    t.match(checkAgainstModel(long, models.register(), limits), {
+      result: 'unknown',
+      inconclusiveReason: name,
+    })
   }
 })
 
@@ -103,7 +106,9 @@ t.test('the order of a Set counts, unless the model has a stateKey', async (t) =
   ]
   const limits = { stepsMax: 100_000 }
   t.equal(checkAgainstModel(historyOf(2, 1), model).result, 'held')
-  t.match(checkAgainstModel(historyOf(40, -1), model, limits), { inconclusiveReason: /give the model stateKey/ })
+  t.match(checkAgainstModel(historyOf(40, -1), model, limits), {
+    inconclusiveReason: /give the model stateKey/,
+  })
   t.equal(
     checkAgainstModel(historyOf(40, -1), { ...model, stateKey: (items) => items }, limits).result,
     'violated',

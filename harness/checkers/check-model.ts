@@ -107,7 +107,8 @@ export function shown(found: ModelVerdict): ShownVerdict {
 }
 
 export function verdictOfModel(found: ShownVerdict, history: History): Verdict {
-  if (found.result !== 'violated') return verdictOf([], found.result === 'unknown' ? [found.inconclusiveReason] : [])
+  if (found.result !== 'violated')
+    return verdictOf([], found.result === 'unknown' ? [found.inconclusiveReason] : [])
   const { ids, isConflict } = found
   const operations = ids.slice(-orderShownMax)
   const last = defined(history[ids.at(-1) ?? -1], 'the last conflicting operation')

@@ -17,7 +17,8 @@ export function checkLostWrites(operations: readonly HistoryOperation[]): Verdic
   const isBeforeRead = ({ id, returnMs }: OkOperation) => id < read.id && returnMs <= read.callMs
   const lost = absent.filter(isBeforeRead)
   const late = absent.length - lost.length
-  const inconclusiveReasons = late > 0 ? [`${late} writes were acknowledged after the last read had begun`] : []
+  const inconclusiveReasons =
+    late > 0 ? [`${late} writes were acknowledged after the last read had begun`] : []
   const violations = lost.slice(0, 1).map(({ returnMs }) => ({
     checker: 'lost-writes',
     message: `${lost.length} of ${writes.length} acknowledged writes are missing from the last read`,

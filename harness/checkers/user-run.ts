@@ -123,7 +123,10 @@ export function checkUserHistory(
   if (!fitsInHeap(operations, limits))
     return {
       operations,
-      found: { result: 'unknown', inconclusiveReason: `checking the history needs ${describeHeapShortage()}` },
+      found: {
+        result: 'unknown',
+        inconclusiveReason: `checking the history needs ${describeHeapShortage()}`,
+      },
     }
   const clock = createNodeClock()
   const options = { nowMs: () => clock.monotonicMs(), ...limits }

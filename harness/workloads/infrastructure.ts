@@ -10,7 +10,14 @@ import { isNotFound } from '../../lib/api/meta/status.ts'
 import { serviceCIDRs } from '../../lib/api/networking/service-cidr.ts'
 import { priorityClasses } from '../../lib/api/scheduling/priority-class.ts'
 import { storageClasses } from '../../lib/api/storage/storage-class.ts'
-import { garbageCollectorName, deletePod, indexes, killContainerVerb, relabel, scaleVerb } from './applications.ts'
+import {
+  garbageCollectorName,
+  deletePod,
+  indexes,
+  killContainerVerb,
+  relabel,
+  scaleVerb,
+} from './applications.ts'
 import { claimSpec, sampleImageOf, replicated, sampleTemplateOf, versions } from './manifests.ts'
 import { eitherBoolean, type WorkloadVerb, verb, type SimWorkload } from './workload.ts'
 

@@ -28,7 +28,11 @@ export const rolloutVerbs: Readonly<Record<string, WorkloadVerb>> = {
 /** The claims never bind and the pods stay pending, which is enough to create, keep and delete claims. */
 export const claimTemplatesWorkload: SimWorkload = {
   name: 'claim-templates',
-  controllers: ['statefulset-controller', 'persistentvolumeclaim-protection-controller', garbageCollectorName],
+  controllers: [
+    'statefulset-controller',
+    'persistentvolumeclaim-protection-controller',
+    garbageCollectorName,
+  ],
   verbs: {
     create: verb({ replicas: [2, 1] }, (user, { replicas }) => {
       const volumeClaimTemplates = [{ metadata: { name: 'data' }, spec: claimSpec('absent') }]

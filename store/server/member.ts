@@ -231,7 +231,7 @@ function raftHandlers(
       log.error(
         `this member has stopped serving: its history differs from that of the leader ${replica.nameOf(leaderId)} from entry ${index} on, ` +
           'probably because a member was reverted to an older copy. Its data is kept, and may be the only copy of acknowledged writes. ' +
-          'To keep the other history, replace this member. To keep this member\'s history, stop all members and start this member with --force-new-cluster. ' +
+          "To keep the other history, replace this member. To keep this member's history, stop all members and start this member with --force-new-cluster. " +
           'Then restart all clients that cache data. If `skedia up` manages the cluster, run `skedia status` and follow its advice instead',
       ),
   }
@@ -274,11 +274,7 @@ function openPorts(parts: {
 }
 
 /** Returns the record that this member publishes about itself. */
-function selfOf(
-  config: StoreMemberConfig,
-  identity: MemberIdentity,
-  clientAddress: Address,
-): MemberRecord {
+function selfOf(config: StoreMemberConfig, identity: MemberIdentity, clientAddress: Address): MemberRecord {
   const url = (address: Address, tls: unknown) => formatUrl({ address, isTls: tls !== undefined })
   return {
     id: identity.memberId,

@@ -62,7 +62,10 @@ export async function fetchSnapshot(
 }
 
 /** Returns an auth token. @throws GrpcError */
-export async function authenticate(channel: GrpcChannel, { name, password }: StoreCredentials): Promise<string> {
+export async function authenticate(
+  channel: GrpcChannel,
+  { name, password }: StoreCredentials,
+): Promise<string> {
   const request = AuthenticateRequest.encode({ name, password })
   const response = await channel.unary('/etcdserverpb.Auth/Authenticate', request, {
     timeoutMs: authenticateTimeoutMs,

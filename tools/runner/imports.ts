@@ -31,7 +31,8 @@ export function dependenciesOf(paths: readonly string[]): ReadonlySet<string> {
  */
 export function isAffected(test: string, changed: readonly string[]): boolean {
   const used = dependenciesOf([test])
-  const isUnderDependencyDir = (dataPath: string): boolean => [...used].some((path) => dataPath.startsWith(`${dirname(path)}/`))
+  const isUnderDependencyDir = (dataPath: string): boolean =>
+    [...used].some((path) => dataPath.startsWith(`${dirname(path)}/`))
   return changed.some((path) => used.has(path) || (!/\.(ts|md)$/.test(path) && isUnderDependencyDir(path)))
 }
 

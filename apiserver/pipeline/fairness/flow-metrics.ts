@@ -46,7 +46,12 @@ export function observeFlows(clock: Clock, metrics: Metrics): FlowObserver {
     buckets: readonly number[],
     labels: readonly string[] = [],
   ) =>
-    metrics.histogram({ name: `apiserver_flowcontrol_${name}`, help, buckets, labels: [...commonLabels, ...labels] })
+    metrics.histogram({
+      name: `apiserver_flowcontrol_${name}`,
+      help,
+      buckets,
+      labels: [...commonLabels, ...labels],
+    })
   const dispatched = counter('dispatched_requests_total', 'Requests dispatched.')
   const rejected = counter('rejected_requests_total', 'Requests rejected, by reason.', ['reason'])
   const lengths = histogram(

@@ -67,7 +67,10 @@ export async function planRecovery(managed: ManagedCluster): Promise<RecoveryPla
   )
   // After a fork, starting another member cannot avoid the loss.
   const worthStarting = members.some(isForked) ? [] : unreachable
-  const remote = status.members.filter((row) => !row.dataLost).map((row) => supervisor.remoteOwnerOf(row.name)).filter(isDefined)
+  const remote = status.members
+    .filter((row) => !row.dataLost)
+    .map((row) => supervisor.remoteOwnerOf(row.name))
+    .filter(isDefined)
   return {
     survivor: name,
     revision,

@@ -57,7 +57,10 @@ export async function createRoots(
 }
 
 export function bundleEntriesOf(bundle: string): readonly string[] {
-  return bundle.split(/\n{2,}/).map((entry) => entry.trim()).filter((entry) => entry !== '')
+  return bundle
+    .split(/\n{2,}/)
+    .map((entry) => entry.trim())
+    .filter((entry) => entry !== '')
 }
 
 export function bundleOf(entries: readonly string[]): string {

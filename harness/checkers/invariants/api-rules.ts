@@ -21,7 +21,8 @@ import {
   onUpdate,
   type ReadProblem,
   type SafetyRule,
-  problemIf, unless,
+  problemIf,
+  unless,
   type ComponentView,
 } from './invariant.ts'
 
@@ -54,8 +55,10 @@ export const apiRules: Readonly<Record<string, readonly SafetyRule[]>> = {
       const isEvicted = causes.length > 0 && causes.every(({ subresource }) => subresource === 'eviction')
       if (!isEvicted || pod.status.phase !== 'Running' || !isPodReady(pod)) return undefined
       const createdAt = view.objects.history(pods, key).findLast(({ before }) => !before)?.revision ?? 0
-      const budgets = view.matchingInEveryRecentState(podDisruptionBudgets, pod.metadata.namespace, ({ spec }) =>
-        matchesLabels(labelSelectorFrom(spec.selector), pod.metadata.labels),
+      const budgets = view.matchingInEveryRecentState(
+        podDisruptionBudgets,
+        pod.metadata.namespace,
+        ({ spec }) => matchesLabels(labelSelectorFrom(spec.selector), pod.metadata.labels),
       )
       const isCharged = view.objects.changesOf(podDisruptionBudgets).some((change) => {
         const chargedAt = change.after?.status.disruptedPods?.[pod.metadata.name]

@@ -26,7 +26,8 @@ import {
   type ReadProblem,
   removesFinalizer,
   changeTermOf,
-  problemIf, unless,
+  problemIf,
+  unless,
   type ComponentView,
 } from './invariant.ts'
 import { expectedFailureAction, parseIndexList, outcomeProblem, finishedPodCount } from './job-policies.ts'
@@ -76,7 +77,9 @@ function countingProblem(before: Job, after: Job, view: ComponentView): ReadProb
     problemIf(has(after, 'Complete') && !has(after, 'SuccessCriteriaMet'), 'is complete too early') ??
     problemIf(has(after, 'Failed') && !has(after, 'FailureTarget'), 'has failed too early') ??
     problemIf(
-      isFinished(before) && (has(before, 'Complete') !== has(after, 'Complete') || has(before, 'Failed') !== has(after, 'Failed')),
+      isFinished(before) &&
+        (has(before, 'Complete') !== has(after, 'Complete') ||
+          has(before, 'Failed') !== has(after, 'Failed')),
       'changed its outcome',
     )
   )

@@ -20,7 +20,15 @@ import type {
 } from '../../../lib/api/persisted.ts'
 import { clusterRoles } from '../../../lib/api/rbac/cluster-role.ts'
 import type { ApiObject } from '../../../lib/client/index.ts'
-import { firstProblem, type ControllerInvariant, on, onDelete, onUpdate, problemIf, unless } from './invariant.ts'
+import {
+  firstProblem,
+  type ControllerInvariant,
+  on,
+  onDelete,
+  onUpdate,
+  problemIf,
+  unless,
+} from './invariant.ts'
 
 const hourMs = 3_600_000
 const accountType = 'kubernetes.io/service-account-token'

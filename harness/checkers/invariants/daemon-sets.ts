@@ -30,7 +30,8 @@ import {
   ownedBy,
   type ReadProblem,
   changeTermOf,
-  problemIf, unless,
+  problemIf,
+  unless,
   type ComponentView,
 } from './invariant.ts'
 import {
@@ -254,7 +255,8 @@ export const daemonSetInvariant: ControllerInvariant = {
         ) ??
         // With maxSurge, an available pod stays until it is replaced, unless its node takes no new pod.
         problemIf(
-          isAvailable && !versions.some(
+          isAvailable &&
+            !versions.some(
               (set) => surgeOf(set) === 0 || states.some((node) => !isEligible(set, node, ['NoSchedule'])),
             ),
           'was deleted before it had a replacement',

@@ -93,7 +93,9 @@ function scalingProblem(view: ComponentView, set: ReplicaSet, previous: ReplicaS
     const rivals = before > 0 ? sets.filter((each) => wantedImage(each) !== wantedImage(set)) : old
     // A rollout also waits for terminating pods, whose containers still run.
     const running = view
-      .matchingInEveryRecentState(pods, namespace, (pod) => (before > 0 ? isPodActive(pod) : !isPodTerminal(pod)))
+      .matchingInEveryRecentState(pods, namespace, (pod) =>
+        before > 0 ? isPodActive(pod) : !isPodTerminal(pod),
+      )
       .filter((pod) => rivals.some(({ metadata }) => metadata.uid === controllerOf(pod)?.uid))
     return unless(
       !isGrowing || sum(rivals.map(desiredReplicasOf)) + running.length === 0,

@@ -16,7 +16,8 @@ import {
   onDelete,
   onUpdate,
   type SafetyRule,
-  problemIf, unless,
+  problemIf,
+  unless,
   type ComponentView,
 } from './invariant.ts'
 

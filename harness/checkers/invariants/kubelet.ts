@@ -17,7 +17,8 @@ import {
   on,
   onUpdate,
   type ReadProblem,
-  problemIf, unless,
+  problemIf,
+  unless,
   type ComponentView,
 } from './invariant.ts'
 import { hasKubelet, hasUsableClaims } from './nodes.ts'
@@ -43,7 +44,8 @@ function statusProblem(before: Pod, after: Pod): ReadProblem {
       'has succeeded, although a container has not',
     ) ??
     problemIf(
-      isPodReady(after) && !after.status.containerStatuses?.every(({ ready, state }) => ready && state?.running),
+      isPodReady(after) &&
+        !after.status.containerStatuses?.every(({ ready, state }) => ready && state?.running),
       'is ready, although a container is not',
     )
   )

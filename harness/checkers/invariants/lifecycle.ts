@@ -36,7 +36,8 @@ import {
   onUpdate,
   type ReadProblem,
   removesFinalizer,
-  problemIf, unless,
+  problemIf,
+  unless,
   ComponentView,
 } from './invariant.ts'
 
@@ -86,8 +87,10 @@ function policyProblem(
   const own = ['orphan', 'foregroundDeletion'].find((name) => finalizers.includes(name))
   if (policy === 'foregroundDeletion' && hasOwnerSince(view.horizon)) return undefined
   return (
-    problemIf(hasDependent && hasOwnerSince(Infinity), 'was not deleted in the foreground, as its owner is') ??
-    unless(policy === own, `was deleted with the policy ${policy ?? 'background'} instead of its own`)
+    problemIf(
+      hasDependent && hasOwnerSince(Infinity),
+      'was not deleted in the foreground, as its owner is',
+    ) ?? unless(policy === own, `was deleted with the policy ${policy ?? 'background'} instead of its own`)
   )
 }
 
@@ -198,7 +201,8 @@ export const namespaceInvariant: ControllerInvariant = {
       kind: undefined,
       check: ({ kind, before }, view) =>
         problemIf(
-          kind.namespaced && view.states(namespaces, undefined, before?.metadata.namespace ?? '').every(isLive),
+          kind.namespaced &&
+            view.states(namespaces, undefined, before?.metadata.namespace ?? '').every(isLive),
           'was deleted in an active namespace',
         ),
     },

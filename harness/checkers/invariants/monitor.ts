@@ -127,7 +127,11 @@ function authorOf({ causes }: ObjectChange): string | undefined {
 }
 
 /** Describes something that one of the components has yet to do. */
-export function findPendingWork(objects: ObjectLog, components: readonly string[], wallMs: number): ReadProblem {
+export function findPendingWork(
+  objects: ObjectLog,
+  components: readonly string[],
+  wallMs: number,
+): ReadProblem {
   for (const name of components) {
     const problem = invariants[name]?.findPendingWork?.(objects, wallMs)
     if (problem !== undefined) return `${name}: ${problem}`

@@ -33,7 +33,8 @@ import {
   onUpdate,
   type ReadProblem,
   changeTermOf,
-  problemIf, unless,
+  problemIf,
+  unless,
   type ComponentView,
 } from './invariant.ts'
 import {
@@ -130,7 +131,10 @@ function bindingProblem(pod: Pod, view: ComponentView, change: ObjectChange<Pod>
   const mayBeAssumed = (each: Pod): boolean =>
     each.status.conditions !== undefined || !bound.some(({ metadata }) => metadata.uid === each.metadata.uid)
   return placementProblem(pod, node, {
-    certain: { nodes: view.matchingInEveryRecentState(nodes, undefined, isLive), pods: bound.filter(isOther) },
+    certain: {
+      nodes: view.matchingInEveryRecentState(nodes, undefined, isLive),
+      pods: bound.filter(isOther),
+    },
     possible: {
       nodes: view.all(nodes),
       pods: view
@@ -466,5 +470,6 @@ export const nodeTtlInvariant: ControllerInvariant = {
       ),
     ),
   ],
-  findPendingWork: (objects) => firstProblem(objects.list(nodes), (node) => unless(ttlOf(node), 'has no TTL')),
+  findPendingWork: (objects) =>
+    firstProblem(objects.list(nodes), (node) => unless(ttlOf(node), 'has no TTL')),
 }

@@ -32,7 +32,8 @@ import {
   type ReadProblem,
   type SafetyRule,
   changeTermOf,
-  problemIf, unless,
+  problemIf,
+  unless,
   type ComponentView,
 } from './invariant.ts'
 

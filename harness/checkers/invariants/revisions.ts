@@ -15,7 +15,8 @@ import {
   ownedBy,
   type ReadProblem,
   type SafetyRule,
-  problemIf, unless,
+  problemIf,
+  unless,
   type ComponentView,
 } from './invariant.ts'
 import { podsOf, wantedImage } from './pod-owners.ts'

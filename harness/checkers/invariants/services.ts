@@ -23,7 +23,8 @@ import {
   ownedBy,
   type ReadProblem,
   removesFinalizer,
-  problemIf, unless,
+  problemIf,
+  unless,
   type ComponentView,
 } from './invariant.ts'
 
@@ -188,7 +189,9 @@ export const serviceCidrInvariant: ControllerInvariant = {
       const range = change.before
       if (!range || !removesFinalizer(change, 'networking.k8s.io/service-cidr-finalizer')) return undefined
       if (isLive(range)) return 'was released while in use'
-      const users = view.matchingInEveryRecentState(services, undefined, (service) => isInRange(range, service))
+      const users = view.matchingInEveryRecentState(services, undefined, (service) =>
+        isInRange(range, service),
+      )
       return problemIf(users.length > 0, 'was released while in use')
     }),
   ],

@@ -26,7 +26,8 @@ import {
   ownedBy,
   type ReadProblem,
   changeTermOf,
-  problemIf, unless,
+  problemIf,
+  unless,
   type ComponentView,
 } from './invariant.ts'
 import {

@@ -35,7 +35,8 @@ import {
   onUpdate,
   removesFinalizer,
   changeTermOf,
-  problemIf, unless,
+  problemIf,
+  unless,
 } from './invariant.ts'
 
 const bytesOf = (amounts: Readonly<Record<string, string | number>> | undefined): number =>
@@ -136,7 +137,8 @@ export const volumeProtectionInvariant: ControllerInvariant = {
   safety: [
     on(persistentVolumes, (change) =>
       problemIf(
-        removesFinalizer(change, volumeProtection) && (isLive(change.before) || change.before?.status.phase === 'Bound'),
+        removesFinalizer(change, volumeProtection) &&
+          (isLive(change.before) || change.before?.status.phase === 'Bound'),
         'lost its protection while in use',
       ),
     ),
@@ -326,8 +328,8 @@ export const attachDetachInvariant: ControllerInvariant = {
       const wanted = objects
         .list(pods)
         .filter((pod) => claim && uses(pod, claim))
-.map(({ spec }) => spec.nodeName ?? '')
-.filter((nodeName) => nodeName !== '')
+        .map(({ spec }) => spec.nodeName ?? '')
+        .filter((nodeName) => nodeName !== '')
       const own = objects
         .list(volumeAttachments)
         .filter(({ spec }) => spec.source.persistentVolumeName === volume.metadata.name)

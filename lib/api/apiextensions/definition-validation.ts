@@ -76,7 +76,8 @@ export function definitionProblems(definition: CustomResourceDefinition): FieldE
     ),
     nameProblems(names, 'spec.names'),
     spec.conversion && conversionProblems(spec.conversion, 'spec.conversion'),
-    spec.preserveUnknownFields && invalidValue('spec.preserveUnknownFields', true, preserveUnknownFieldsMessage),
+    spec.preserveUnknownFields &&
+      invalidValue('spec.preserveUnknownFields', true, preserveUnknownFieldsMessage),
     approvalProblems(definition),
     storedVersionProblems(spec, status?.storedVersions),
   )

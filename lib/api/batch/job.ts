@@ -93,8 +93,7 @@ function validateUpdate(next: Job, previous: Job, { gates }: Features): readonly
     before?.suspend === true && !active && (isUnstarted || isConditionTrue(conditions, 'Suspended'))
   let template = before?.template
   const canChangeScheduling = gates.MutableSchedulingDirectivesForSuspendedJobs ? isIdle : isUnstarted
-  if (canChangeScheduling)
-    template = withSchedulingOf(template, after?.template)
+  if (canChangeScheduling) template = withSchedulingOf(template, after?.template)
   if (gates.MutablePodResourcesForSuspendedJobs && isIdle)
     template = withResourcesOf(template, after?.template)
   const isElastic = before?.completionMode === 'Indexed' && after?.completions === after?.parallelism

@@ -77,7 +77,9 @@ function shareIdProblems(id: string): readonly string[] {
 function validateStatusUpdate({ metadata, spec, status = {} }: Claim, previous: Claim): FieldErrors {
   const { allocation, reservedFor = [], devices } = status
   const before = previous.status ?? {}
-  const hasNewConsumer = reservedFor.some(({ uid }) => !before.reservedFor?.some((known) => known.uid === uid))
+  const hasNewConsumer = reservedFor.some(
+    ({ uid }) => !before.reservedFor?.some((known) => known.uid === uid),
+  )
   const allocated = allocation?.devices?.results?.map(shareIdOf) ?? []
   const field = 'status.reservedFor'
   return collect(

@@ -121,8 +121,7 @@ export function admitWithSimulatedPods(fault: ParsedFault): void {
   const attempted = `cannot ${fault.kind} ${(pod ?? targets[0])?.name}`
   const found = 'pods are simulated in this cluster, so they can only be killed; this needs the runc runtime'
   const isUnsupported = pod ? fault.kind !== 'kill' : needsRealPods(fault.kind)
-  if (isUnsupported)
-    throw new FaultRefused('E_USAGE', attempted, found)
+  if (isUnsupported) throw new FaultRefused('E_USAGE', attempted, found)
   if (pod && targetUidOf(pod) === undefined)
     throw new PodRefused('E_NOT_RUNNING', attempted, 'no node runs such a pod')
 }

@@ -145,7 +145,10 @@ export function syncTimes(recordings: Recordings): ReadonlyMap<string, readonly 
   return new Map(
     [...recordings].map(([name, { marks }]) => {
       const log = new MemberLog(name, marks)
-      const syncs = marks.filter((mark) => mark.name === 'written').map((mark) => log.syncOf(Number(mark.id))).filter(isDefined)
+      const syncs = marks
+        .filter((mark) => mark.name === 'written')
+        .map((mark) => log.syncOf(Number(mark.id)))
+        .filter(isDefined)
       return [name, syncs.map(({ startMs, endMs }) => endMs - startMs)]
     }),
   )

@@ -45,7 +45,9 @@ export class Rival {
     { random, clock }: Pick<Platform, 'random' | 'clock'>,
   ) {
     this.#clock = clock
-    this.#policies = hasGarbageCollector ? ['Background', 'Background', 'Foreground', 'Orphan'] : ['Background']
+    this.#policies = hasGarbageCollector
+      ? ['Background', 'Background', 'Foreground', 'Orphan']
+      : ['Background']
     this.#objects = objects
     this.#api = api
     this.#random = random

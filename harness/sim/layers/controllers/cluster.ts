@@ -261,7 +261,8 @@ function isSignificant({ kind, key, before, after }: ObjectChange): boolean {
     (kind.kind === 'ServiceAccount' && key.startsWith('kube-system/'))
   )
     return false
-  const withoutIgnoredFields = (object: unknown): unknown => JSON.parse(JSON.stringify(object, comparedValueOf))
+  const withoutIgnoredFields = (object: unknown): unknown =>
+    JSON.parse(JSON.stringify(object, comparedValueOf))
   return !before || !after || !isAlike(withoutIgnoredFields(before), withoutIgnoredFields(after))
 }
 

@@ -74,7 +74,6 @@ export class StepFault {
     const hitMachines = fault.target === 'members' ? observer.site.machines : [machine]
     const hitProcesses = fault.kind === 'pause' ? servers : [`${pid}`]
     for (const each of hitMachines)
-      for (const target of hitProcesses)
-        void operator.suffer(each, { ...fault, target })
+      for (const target of hitProcesses) void operator.suffer(each, { ...fault, target })
   }
 }
