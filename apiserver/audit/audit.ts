@@ -212,7 +212,9 @@ export class AuditRecord {
 
 /** Server-side apply patches have a YAML media type but usually contain JSON. */
 function isYaml(body: Uint8Array | string, mediaType: string): boolean {
-  return mediaType.endsWith('yaml') && (typeof body === 'string' ? body.charCodeAt(0) : body[0]) !== 0x7b
+  if (!mediaType.endsWith('yaml')) return false
+  const firstByte = typeof body === 'string' ? body.charCodeAt(0) : body[0]
+  return firstByte !== '{'.charCodeAt(0)
 }
 
 function valueOf(body: Uint8Array | string, mediaType: string): unknown {

@@ -148,5 +148,5 @@ async function isPodAddress(parts: Parts, namespace: string, { host, pod }: Back
   const found = await parts.storage.get(storageKeyOf(pods, namespace, pod))
   if (!found) return false
   const { status } = asKind('Pod', found.object())
-  return status?.podIP === host || (status?.podIPs ?? []).some(({ ip }) => ip === host)
+  return status.podIP === host || (status.podIPs ?? []).some(({ ip }) => ip === host)
 }

@@ -216,7 +216,7 @@ function closingText(report: ControllerTestReport, path: string | undefined): st
   const lines = [
     ...gapLines(report).map((gap) => ` · ${gap}`),
     ...report.notes.map((note) => ` ! ${note}`),
-    ...report.doubts.map((doubt) => ` ? ${doubt}`),
+    ...report.doubts.map((reason) => ` ? ${reason}`),
     ` ${{ held: '✓', violated: '✗', unknown: '?' }[report.result]} ${controllerTestSummary(report)}`,
     ...(report.perturbations.planned === 0 ? [] : [`   faults  ${faultCounts(report)}`]),
     ...(path === undefined ? [] : [`   report  ${fileUrl(path)}`]),

@@ -148,9 +148,8 @@ export class StoreSpace implements SearchSpace {
       return this.#leavesRoom(index, revision) && stated < nextSeen ? stated : undefined
     const seen = this.#possibleAt(index).revision
     const after = Math.max(revision + 1, seen)
-    return this.#leavesRoom(position, after) && (seen > 0 ? after <= nextSeen : after < nextSeen)
-      ? after
-      : undefined
+    const fitsBeforeNextSeen = seen > 0 ? after <= nextSeen : after < nextSeen
+    return this.#leavesRoom(position, after) && fitsBeforeNextSeen ? after : undefined
   }
 
   #leavesRoom(index: number, revision: number): boolean {

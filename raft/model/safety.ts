@@ -218,8 +218,10 @@ export class RaftSafety {
     const rival = this.#leaders.get(term)
     if (rival)
       this.#violate('election safety', `${name} leads term ${term}, which ${rival.name} has led before`)
-    const hasVoted = (voter: MemberId): boolean =>
-      (voter === id ? disk.votes.get(term) : this.#grants.get(`${voter}/${term}`)) === id
+    const hasVoted = (voter: MemberId): boolean => {
+      const votedFor = voter === id ? disk.votes.get(term) : this.#grants.get(`${voter}/${term}`)
+      return votedFor === id
+    }
     if (!isQuorum(confState, hasVoted) && !(before && isQuorum(before.confState, hasVoted)))
       this.#violate('election safety', `${name} leads term ${term} without the votes of a quorum`)
     for (const [earlier, { commitIndex }] of this.#leaders) {

@@ -44,12 +44,9 @@ export function explains(objects: ObjectLog, write: ApiWrite, { key, before, aft
     // The objects are selected first and deleted one by one, so their labels may have changed since.
     const { matches } = new ModelSelection(objects, write, write.options)
     if (!objects.states(write.kind, key, 0).some((state) => state && matches(state))) return false
-  } else if (
-    write.name === ''
-      ? generateName !== valueAt(write.body, ['metadata', 'generateName'])
-      : write.name !== name
-  )
-    return false
+  } else if (write.name === '') {
+    if (generateName !== valueAt(write.body, ['metadata', 'generateName'])) return false
+  } else if (write.name !== name) return false
   return singleWritesOf(write, name).some((step) => {
     // A pod is first marked as terminating, and then removed. A precondition names the resourceVersion from
     // before the marking, so the removal ignores that precondition.

@@ -100,7 +100,7 @@ function identityProblem(
     unless(before.metadata.uid === uid, 'changed its uid') ??
     unless(before.metadata.creationTimestamp === creationTimestamp, 'changed its creationTimestamp') ??
     unless((before.metadata.generation ?? 0) <= generation, 'went back to an earlier generation') ??
-    unless(isLive(before) || !isLive(after), 'lost its deletionTimestamp')
+    problemIf(!isLive(before) && isLive(after), 'lost its deletionTimestamp')
   )
 }
 

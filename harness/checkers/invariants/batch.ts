@@ -146,7 +146,7 @@ export const jobInvariant: ControllerInvariant = {
       )
       // A pod that is being deleted is exempt, because the controller may have counted it as failed whatever
       // its phase.
-      return unless(isRecorded || !isLive(pod), `lost its finalizer before it was recorded as ${outcome}`)
+      return problemIf(isLive(pod) && !isRecorded, `lost its finalizer before it was recorded as ${outcome}`)
     }),
   ],
   findPendingWork: (objects) =>

@@ -39,8 +39,8 @@ function statusProblem(before: Pod, after: Pod): ReadProblem {
       isPodTerminal(after) && (isRunning || isPodReady(after)),
       'is finished, but running or ready',
     ) ??
-    unless(
-      after.status.phase !== 'Succeeded' || !hasFailure,
+    problemIf(
+      after.status.phase === 'Succeeded' && hasFailure,
       'has succeeded, although a container has not',
     ) ??
     problemIf(

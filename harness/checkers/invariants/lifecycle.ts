@@ -195,7 +195,7 @@ export const namespaceInvariant: ControllerInvariant = {
       const isExplained = ['NamespaceContentRemaining', 'NamespaceDeletionContentFailure'].some((type) =>
         reported.includes(type),
       )
-      return unless(isExplained || !remainingPod(key, view), 'does not report that a pod remains')
+      return problemIf(!isExplained && remainingPod(key, view), 'does not report that a pod remains')
     }),
     {
       kind: undefined,

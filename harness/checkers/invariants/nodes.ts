@@ -308,9 +308,9 @@ export const nodeLifecycleInvariant: ControllerInvariant = {
   safety: [
     on(nodes, (change, view) => (beginsEviction(change) ? evictionProblem(change, view) : undefined)),
     onUpdate(pods, (before, after, view) =>
-      unless(
-        isPodReady(before) === isPodReady(after) ||
-          !view.states(nodes, undefined, assignedNodeOf(after)).every((node) => node && isReady(node)),
+      problemIf(
+        isPodReady(before) !== isPodReady(after) &&
+          view.states(nodes, undefined, assignedNodeOf(after)).every((node) => node && isReady(node)),
         'changed its readiness, although its node is ready',
       ),
     ),
@@ -435,7 +435,7 @@ export const podCollectorInvariant: ControllerInvariant = {
       const node = objects.get(nodes, assignedNodeOf(pod))
       return (
         unless(assignedNodeOf(pod) === '' || node, 'is on a missing node') ??
-        unless(isLive(pod) || !isShutDown(node), 'is terminating on a node that is out of service')
+        problemIf(!isLive(pod) && isShutDown(node), 'is terminating on a node that is out of service')
       )
     }),
 }

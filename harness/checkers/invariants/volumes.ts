@@ -77,7 +77,7 @@ export const binderInvariant: ControllerInvariant = {
         problemIf(
           isInUse && after.spec.claimRef?.uid !== claim?.metadata.uid,
           `was taken from the claim ${claim?.metadata.name}`,
-        ) ?? unless(after.status.phase !== 'Released' || !claim, 'was released while its claim exists')
+        ) ?? problemIf(after.status.phase === 'Released' && claim, 'was released while its claim exists')
       )
     }),
     onDelete(persistentVolumes, (volume, { objects }) =>

@@ -176,10 +176,12 @@ function containerWarnings({ resources, env = [] }: Container, at: string): read
     ...fractionWarnings(resources?.requests, `${at}.resources.requests`),
     // A redefinition hides the earlier value unless it refers to it, as in `PATH=$(PATH):/more`.
     ...repeated(env, ({ name }) => name)
-      .filter(
-        ([index, name]) =>
-          !(env[index]?.value?.includes(`$(${name})`) === true && env[index]?.value !== `$(${name})`),
-      )
+      .filter(([index, name]) => {
+        const value = env[index]?.value ?? ''
+        const reference = `$(${name})`
+        const extendsEarlierValue = value.includes(reference) && value !== reference
+        return !extendsEarlierValue
+      })
       .map(
         ([index, name]) =>
           `${at}.env[${index}]: hides previous definition of ${JSON.stringify(name)}, which may be dropped when using apply`,

@@ -133,7 +133,8 @@ export class CheckedWatcher {
           events.slice(at + 1).some(({ kv }) => binaryTextOf(kv.key) === key)
         )
           continue
-        if (!this.#contains(key) || (event.type === 'put' ? noPut : noDelete)) continue
+        const isFilteredOut = event.type === 'put' ? noPut : noDelete
+        if (!this.#contains(key) || isFilteredOut) continue
         expected.push(wantsPrevious && !isCompacted ? event : { ...event, prevKv: undefined })
       }
     }

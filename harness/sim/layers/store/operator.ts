@@ -60,7 +60,7 @@ export class StoreOperator implements Administration {
     if (remove === undefined) return false
     const peerUrls = [this.#newPeerUrl()]
     return this.#call(this.#anyMember(), (channel) =>
-      replaceMember(channel, { user: undefined, remove, peerUrls }),
+      replaceMember(channel, { user: undefined, replacedId: remove, peerUrls }),
     )
   }
 
