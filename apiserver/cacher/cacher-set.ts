@@ -137,7 +137,10 @@ export class CacherSet {
       await sleep(clock, this.limits.bookmarkIntervalMs - progressSettleMs, signal)
       for (const cacher of this.#cachers.values()) cacher.requestProgress()
       await sleep(clock, progressSettleMs, signal)
-      for (const cacher of this.#cachers.values()) cacher.sendBookmarks()
+      for (const cacher of this.#cachers.values()) {
+        cacher.sendBookmarks()
+        cacher.forgetDecoded()
+      }
     }
   }
 }

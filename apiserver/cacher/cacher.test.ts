@@ -5,9 +5,10 @@ import { silentLog } from '../../lib/platform/log.ts'
 import { SimWorld } from '../../lib/platform/sim/index.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
+import type { KeyValue } from '../../store/client/store-client.ts'
 import { MemoryStore } from '../memory-store.fixture.ts'
-import { StoredObject } from '../storage/stored-object.ts'
-import { Cacher, objectsPerIteration, RevisionTooOld, type WatchStart } from './cacher.ts'
+import { fromStore, StoredObject } from '../storage/stored-object.ts'
+import { Cacher, decodedObjectsMax, objectsPerIteration, RevisionTooOld, type WatchStart } from './cacher.ts'
 import type { RingLimits } from './event-ring.ts'
 import { storedPodNodeName } from './node-index.ts'
 import { SortedMap } from './sorted-map.ts'
@@ -429,4 +430,33 @@ void t.test('a watch whose initial objects the cache has overtaken receives the 
   watcher.close('expired')
   t.same((await drain(() => watcher.read(10), 1)).map(textOf), [`ADDED default/a ${revision}`])
   await stop()
+})
+
+void t.test('a cached value does not keep the frame that it arrived in', async (t) => {
+  const frame = Buffer.from(`${pod('old', 'red')}${pod('new', 'red')}`)
+  const value = frame.subarray(frame.length / 2)
+  const kv = { key: Buffer.from(`${prefix}default/new`), value, modRevision: 2 } as unknown as KeyValue
+  const [stored] = await fromStore([kv], undefined)
+  t.equal(stored?.object().metadata.name, 'new')
+  t.equal(stored?.value.buffer.byteLength, value.length)
+})
+
+void t.test('only a large cache drops the decoded forms of its objects', async (t) => {
+  for (const count of [10, decodedObjectsMax + 1]) {
+    const store = new MemoryStore()
+    for (let index = 0; index < count; index += 1)
+      store.put(`${prefix}default/p${index}`, pod(`p${index}`, 'red'))
+    const world = new SimWorld(1n)
+    const { clock } = world.startProcess({ name: 'a1' }).platform
+    const cacher = new Cacher({ clock, log: silentLog, store, prefix, limits: defaultCacheLimits })
+    const running = new AbortController()
+    const ended = cacher.run(running.signal)
+    await world.settle(cacher.waitFor(0, 10_000))
+    const decoded = () => cacher.get(`${prefix}default/p1`)?.object()
+    const before = decoded()
+    cacher.forgetDecoded()
+    t.equal(decoded() === before, count <= decodedObjectsMax, `with ${count} objects`)
+    running.abort()
+    await world.settle(ended)
+  }
 })

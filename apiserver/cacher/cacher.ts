@@ -45,6 +45,12 @@ const scansMax = 2
 /** Loading and catching up yield to the event loop after this many objects, or they would delay requests. */
 export const objectsPerIteration = 100
 
+/**
+ * A cache of more objects than this does not keep their decoded forms, which would triple its memory. A
+ * smaller one does, so that a repeated list with a selector is quick.
+ */
+export const decodedObjectsMax = 10_000
+
 export interface CacherOptions extends HistorySource {
   readonly log: Log
 }
@@ -319,6 +325,12 @@ export class Cacher {
   sendBookmarks(): void {
     if (!this.isReady) return
     for (const watcher of this.#watchers.all()) watcher.bookmark(this.#revision)
+  }
+
+  /** Drops what requests have decoded since the last call, if the cache is large. */
+  forgetDecoded(): void {
+    if (this.#objects.size <= decodedObjectsMax) return
+    for (const object of this.#objects.withPrefix(this.#options.prefix)) object.forget()
   }
 
   #assertLoaded(): void {

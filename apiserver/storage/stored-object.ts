@@ -29,7 +29,10 @@ export function encodeForStore(object: KubeObject): Uint8Array {
   return Buffer.from(escapeJson(stringifyJson({ apiVersion, kind, metadata: meta, ...rest })))
 }
 
-/** Wraps store values in order, decrypting them if there is a transformer. */
+/**
+ * Wraps store values in order, decrypting them if there is a transformer. Each value is copied, because it is
+ * a slice of a received frame, and a cached slice would keep the frame's obsolete versions in memory.
+ */
 export async function fromStore(
   kvs: readonly KeyValue[],
   transformer: ValueTransformer | undefined,
@@ -38,7 +41,8 @@ export async function fromStore(
   for (const kv of kvs) {
     const key = keyText(kv.key)
     const opened = transformer && (await transformer.fromStorage(key, kv.value))
-    objects.push(new StoredObject(key, kv.modRevision, opened?.value ?? kv.value, opened?.isStale))
+    const value = new Uint8Array(opened?.value ?? kv.value)
+    objects.push(new StoredObject(key, kv.modRevision, value, opened?.isStale))
   }
   return objects
 }

@@ -16,7 +16,7 @@ import { badRequest, expired, expiredContinue, tooLargeResourceVersion } from '.
 import type { Kind } from '../../lib/api/kind.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
 import { StoreError } from '../../store/client/store-client.ts'
-import type { Cacher } from '../cacher/cacher.ts'
+import { type Cacher, decodedObjectsMax } from '../cacher/cacher.ts'
 import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'
 import { Slicer } from '../pipeline/slicer.ts'
 import { prepare } from '../registry/conversion.ts'
@@ -69,7 +69,8 @@ async function listFromCache(cacher: Cacher, request: ListRequest): Promise<List
   if (!selection.isEverything) await prepare(kind, all)
   const matches = (stored: StoredObject): boolean => {
     const isMatch = selection.matches(stored)
-    stored.forgetIfLarge()
+    if (all.length > decodedObjectsMax) stored.forget()
+    else stored.forgetIfLarge()
     return isMatch
   }
   const objects = selection.isEverything ? all : await new Slicer(cacher.clock).filter(all, matches)
