@@ -17,6 +17,11 @@ export class PullSource implements ByteSource {
     this.#onCancel = options.onCancel ?? (() => {})
   }
 
+  /** Whether chunks are waiting for the reader. */
+  get hasBacklog(): boolean {
+    return this.#chunks.length > 0
+  }
+
   push(chunk: Uint8Array): void {
     if (this.#end === 'open') this.#chunks.push(chunk)
     this.#signal()

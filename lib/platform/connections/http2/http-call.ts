@@ -52,7 +52,9 @@ export function sendHttpCall(
         if (isEnd) end()
       },
       onData: (bytes, isEnd) => {
-        if (bytes.length > 0) body.push(bytes)
+        // The bytes are a slice of one read from the socket, which also holds the data of other streams. A
+        // slice that has to wait is copied, so that it does not keep all of that in memory.
+        if (bytes.length > 0) body.push(body.hasBacklog ? new Uint8Array(bytes) : bytes)
         if (isEnd) end()
       },
       onReset: (reset) => end(errorOf(reset)),
