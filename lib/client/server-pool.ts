@@ -14,6 +14,9 @@
  *
  * If one of its servers is *local*, an eager pool starts with that server, and moves its requests and watches
  * back when the server recovers. The loss of another machine then does not interrupt this process.
+ *
+ * An eager pool without a local server spreads a *backlog* of requests over the servers that are known to be
+ * ready. An apiserver uses one core, and most writes of a busy cluster come from just two clients.
  */
 import { codeOf, messageOf } from '../platform/assert.ts'
 import { sometimes } from '../platform/instrumentation/coverage.ts'
@@ -51,6 +54,11 @@ const watchTolerance = 5
  */
 const passesBeforeReturn = 2
 
+/** With this many requests in flight on the preferred server, further ones may go to the others. */
+const backlogMin = 4
+/** A server gets a share of the backlog for this long after it has last proved healthy. */
+const trustedMs = 5000
+
 interface Fail {
   (error: NetworkError): void
   /**
@@ -70,6 +78,10 @@ interface Server {
   isSuspected: boolean
   /** How many responses and events have shown the server to be healthy. */
   heardCount: number
+  /** When the server last proved healthy, or minus infinity if it has failed since. */
+  healthyAtMs: number
+  /** When the server was last probed in order to give it a share of the backlog. */
+  invitedAtMs: number
   /** The slowest recent probe. A frozen server answers none, so only a slow server raises this. */
   slowestProbe: { readonly durationMs: number; readonly atMs: number }
 }
@@ -126,6 +138,22 @@ export class ServerPool {
     return this.servers[this.#preferred] ?? ''
   }
 
+  /** The server for a request that any server may handle: the preferred one, unless that has a backlog. */
+  leastBusy(): string {
+    let best = this.#byUrl.get(this.current())
+    if (!this.#isEager || this.#local || !best || best.requests.size < backlogMin) return this.current()
+    const nowMs = this.#options.clock.monotonicMs()
+    for (const other of this.#byUrl.values()) {
+      if (other.requests.size >= best.requests.size) continue
+      if (nowMs - other.healthyAtMs < trustedMs) best = other
+      else if (nowMs - other.invitedAtMs >= trustedMs) {
+        other.invitedAtMs = nowMs
+        void this.#probe(other)
+      }
+    }
+    return best.url
+  }
+
   /** Another server, if the pool is eager. */
   alternative(): string | undefined {
     return this.#isEager ? this.servers[(this.#preferred + 1) % this.servers.length] : undefined
@@ -141,10 +169,12 @@ export class ServerPool {
   noteActivity(url: string, isHealthy = true): void {
     this.#contact.succeeded()
     const server = this.#byUrl.get(url)
-    if (server === undefined || !isHealthy) return
+    if (server === undefined) return
+    const nowMs = this.#options.clock.monotonicMs()
+    server.healthyAtMs = isHealthy ? nowMs : Number.NEGATIVE_INFINITY
+    if (!isHealthy) return
     server.isSuspected = false
     server.heardCount += 1
-    const nowMs = this.#options.clock.monotonicMs()
     this.#traffic.add(nowMs)
     this.#wasBusy = this.#traffic.isBusy(nowMs)
     server.detector.heard()
@@ -165,7 +195,9 @@ export class ServerPool {
     // A failure of the local server does not count as an outage while another server is in use.
     if (url !== this.#local?.url || url === this.current()) this.#contact.failed(error.message)
     if (url === this.current()) this.#preferred = (this.#preferred + 1) % this.servers.length
-    failAll(this.#byUrl.get(url)?.streams, error)
+    const server = this.#byUrl.get(url)
+    if (server) server.healthyAtMs = Number.NEGATIVE_INFINITY
+    failAll(server?.streams, error)
   }
 
   /** Registers a request or stream. `fail` is called at most once. Returns a function that unregisters it. */
@@ -217,6 +249,8 @@ export class ServerPool {
       probe: undefined,
       isSuspected: false,
       heardCount: 0,
+      healthyAtMs: Number.NEGATIVE_INFINITY,
+      invitedAtMs: Number.NEGATIVE_INFINITY,
       slowestProbe: { durationMs: 0, atMs: 0 },
     }
     return server
@@ -296,6 +330,7 @@ export class ServerPool {
     const { clock, log } = this.#options
     const startMs = clock.monotonicMs()
     server.isSuspected = true
+    server.healthyAtMs = Number.NEGATIVE_INFINITY
     for (const other of this.#byUrl.values()) {
       if (other === server || other.probe) continue
       void this.#probe(other).then((isHealthy) => {

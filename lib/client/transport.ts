@@ -249,7 +249,7 @@ export class ApiTransport {
     for (let attempt = 1; ; attempt += 1) {
       if (this.#closed.signal.aborted) throw this.#closed.signal.reason
       if (request.signal?.aborted) throw request.signal.reason
-      const server = request.server ?? this.pool.current()
+      const server = request.server ?? (isSpread(request) ? this.pool.leastBusy() : this.pool.current())
       try {
         return await this.#attempt(server, { ...request, token }, use)
       } catch (error) {
@@ -412,4 +412,9 @@ function statusIn(text: string): Status | undefined {
   } catch {
     return undefined
   }
+}
+
+/** Watches, and a leader's renewals of its Lease, stay with the preferred server. Other writes may go to any. */
+function isSpread({ method, path }: TransportRequest): boolean {
+  return method !== 'GET' && !leasePath.test(path)
 }
