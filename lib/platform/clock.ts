@@ -26,6 +26,8 @@ export interface Clock {
   setTimer(delayMs: number, callback: () => void): Timer
   /** How much longer than usual to wait, because this process is short of CPU; see `slowdown.ts`. */
   slowdown(): number
+  /** How long a garbage collection may stop this process, if that is long enough to matter. Otherwise 0. */
+  readonly gcPauseMs?: (() => number) | undefined
   /** This clock for each purpose, if the platform tells them apart. */
   readonly purposes?: Readonly<Record<TimerPurpose, Clock>> | undefined
 }

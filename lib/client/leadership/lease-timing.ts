@@ -116,7 +116,12 @@ export class LeaseTiming {
 
   /** Whether the leader can promise to renew at once when an apiserver asks it to. */
   isPrompt(): boolean {
-    return this.#latenessMs < promptLatenessMs && this.slowdown() === 1
+    return this.#latenessMs < promptLatenessMs && this.slowdown() === 1 && this.#gcPauseMs() === 0
+  }
+
+  /** A leader with a large heap pauses rarely but for long, so its recent renewals do not predict this. */
+  #gcPauseMs(): number {
+    return this.#clock.gcPauseMs?.() ?? 0
   }
 
   /**
@@ -125,7 +130,7 @@ export class LeaseTiming {
    */
   renewsWithinMs(lease: Lease): number {
     const slowdown = this.slowdown()
-    const marginMs = 2 * this.#latenessMs + slowdown * (slowdown - 1) * marginStepMs
+    const marginMs = 2 * this.#latenessMs + slowdown * (slowdown - 1) * marginStepMs + this.#gcPauseMs()
     const durationMs = durationMsOf(this.configured, lease)
     return Math.min(
       Math.ceil(this.periodMs(retryPeriodMsOf(this.configured, durationMs)) + marginMs),

@@ -200,6 +200,7 @@ export class FaultPort<P extends Pick<Platform, 'clock' | 'disk' | 'network'> = 
       wallMs: () => clock.wallMs() + this.#applyHits(offsetOf),
       monotonicMs: () => shownAt(drift, clock.monotonicMs()),
       slowdown: () => clock.slowdown(),
+      gcPauseMs: clock.gcPauseMs,
       setTimer: (delayMs, callback) => {
         // A member rarely reads the wall clock, so its timers count as evidence that it ran with a skewed
         // clock.

@@ -2,6 +2,7 @@
 import { openSync, readSync } from 'node:fs'
 import type { Clock } from '../clock.ts'
 import { type CpuWaits, SlowdownMeter } from '../timeouts/slowdown.ts'
+import { gcPauseMs } from './gc-pause.ts'
 
 /** 24.8 days. `setTimeout` fires immediately for longer delays. */
 const timeoutMaxMs = 2 ** 31 - 1
@@ -10,6 +11,7 @@ export function createNodeClock(): Clock {
   const meter = new SlowdownMeter(readCpuWaits)
   return {
     slowdown: () => meter.at(performance.now()),
+    gcPauseMs,
     wallMs: () => Date.now(),
     monotonicMs: () => performance.now(),
     setTimer: (delayMs, callback) => {
