@@ -1,8 +1,22 @@
 /** The kubelet's configuration. */
 import type { Features } from '../lib/api/features.ts'
-import type { ComponentClient, Informers } from '../lib/client/index.ts'
+import type { ComponentClient, EventCorrelator, Informers } from '../lib/client/index.ts'
+import type { Semaphore } from '../lib/platform/async/semaphore.ts'
 import type { Address, TlsIdentity } from '../lib/platform/network.ts'
 import type { CredentialProviders } from './images/credential-providers.ts'
+import type { RootCaReads } from './volumes/config-map-reader.ts'
+
+export const samplingPeriodMsDefault = 10_000
+
+/** What several nodes share if they run in one process. */
+export interface SharedByNodes {
+  /** For the Services. Their creator starts and stops them. */
+  readonly informers: Informers
+  readonly eventCorrelator: EventCorrelator
+  readonly rootCaReads: RootCaReads
+  /** Limits the Lease renewals in flight. */
+  readonly renewals: Semaphore
+}
 
 export interface KubeletConfig {
   readonly nodeName: string
@@ -13,10 +27,16 @@ export interface KubeletConfig {
   readonly pendingStatusDelayMs?: number | undefined
   /** How often each pod is synced and its volumes are refreshed. Default: one minute. */
   readonly syncPeriodMs?: number | undefined
+  /** How often the kubelet samples the machine's usage and computes the Node's status. Default: 10 s. */
+  readonly samplingPeriodMs?: number | undefined
   /** Leaves projected ServiceAccount tokens empty, for a node whose pods run no process. */
   readonly skipsTokens?: boolean | undefined
-  /** For the Services, if several nodes run in one process. Their creator starts and stops them. */
-  readonly sharedInformers?: Informers | undefined
+  /**
+   * Releases the workers of ready pods that have no probe and no volume to refresh, which are then not synced
+   * periodically. This suits only a node whose pods run no process and get no tokens.
+   */
+  readonly parksPlainPods?: boolean | undefined
+  readonly shared?: SharedByNodes | undefined
   /** The kubelet's state directory. */
   readonly rootDir: string
   /** The node's IP: its InternalIP, its pods' hostIP, where the kubelet's server listens. */

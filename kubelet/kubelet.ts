@@ -141,11 +141,12 @@ class RunningKubelet implements Kubelet {
         ? platform.fatal(error)
         : platform.log.error('kubelet task failed', { task: name, error: messageOf(error) }),
     )
-    this.#events = createEventRecorder(platform, client, { component: 'kubelet', host: config.nodeName })
+    const eventSource = { component: 'kubelet', host: config.nodeName }
+    this.#events = createEventRecorder(platform, client, eventSource, config.shared?.eventCorrelator)
     this.#informers = createInformers(platform, client, this.#tasks)
     this.#policyInformers = createInformers(platform, client, this.#tasks)
     this.#pods = this.#informers.for(pods, { fieldSelector: `spec.nodeName=${config.nodeName}` })
-    this.#services = (config.sharedInformers ?? this.#informers).for(services)
+    this.#services = (config.shared?.informers ?? this.#informers).for(services)
     const own = this.#informers.for(nodes, { fieldSelector: `metadata.name=${config.nodeName}` })
     this.#status = new StatusManager({
       client,
@@ -273,7 +274,7 @@ class RunningKubelet implements Kubelet {
     this.#policyInformers.start()
     this.#tasks.run('first list', async (signal) => {
       await this.#informers.waitForSync(signal)
-      await config.sharedInformers?.waitForSync(signal)
+      await config.shared?.informers.waitForSync(signal)
       this.#mayStart = true
       this.#manager.synced(new Set(this.#pods.stale.list().map((pod) => pod.metadata.uid)))
     })
@@ -377,7 +378,12 @@ class RunningKubelet implements Kubelet {
       features: config.features ?? defaultFeatures,
       host,
       client: config.client,
-      readConfigMap: createConfigMapReader(platform.clock, config.client, this.#tasks.signal),
+      readConfigMap: createConfigMapReader(
+        platform.clock,
+        config.client,
+        this.#tasks.signal,
+        config.shared?.rootCaReads,
+      ),
       storage: new NodeStorage({
         ...common,
         clock: platform.clock,

@@ -4,7 +4,7 @@
  * Source: k8s.io/kubernetes plugin/pkg/admission/serviceaccount.
  */
 import { isMirrorPod } from '../../lib/api/core/pod-conditions.ts'
-import { serviceAccounts } from '../../lib/api/core/service-account.ts'
+import { serviceAccounts, tokenVolumePrefix } from '../../lib/api/core/service-account.ts'
 import { asKind } from '../../lib/api/meta/as-kind.ts'
 import { withFields } from '../../lib/api/meta/json.ts'
 import { forbidden } from '../../lib/api/meta/status.ts'
@@ -21,7 +21,6 @@ const defaultAccount = 'default'
 const lookupAttemptsMax = 15
 const lookupIntervalMs = 100
 const tokenMountPath = '/var/run/secrets/kubernetes.io/serviceaccount'
-const tokenVolumePrefix = 'kube-api-access-'
 const mountableAnnotation = 'kubernetes.io/enforce-mountable-secrets'
 /** Upstream's marker value, which makes the token eligible for extended expiration. */
 const tokenExpirationSeconds = 3_607

@@ -10,7 +10,8 @@ import { isDefined } from '../../lib/platform/narrowing.ts'
 import { removeUnusedImages } from '../images/image-gc.ts'
 import type { PodManager } from '../pods/pod-manager.ts'
 import { isCriticalPod } from '../pods/pod-model.ts'
-import type { PodWorker } from '../pods/pod-worker.ts'
+import { samplingPeriodMsDefault } from '../kubelet-config.ts'
+import type { ParkableWorker } from '../pods/parkable-worker.ts'
 import type { WorkerContext } from '../pods/worker-context.ts'
 import { hasStorageLimit, storageExcess, type StorageUse } from './local-storage.ts'
 import { evictionMessage, evictionOrder, type RankedPod } from './ranking.ts'
@@ -24,7 +25,6 @@ import {
   thresholdsDefault,
 } from './thresholds.ts'
 
-const periodMs = 10_000
 /** A pressure condition stays set for this long, so that it does not flap. */
 const transitionMs = 300_000
 /** A hard eviction ignores the pod's own grace period. */
@@ -46,7 +46,7 @@ export class EvictionManager {
   /** The last shortage behind each condition. */
   readonly #seen = new Map<NodePressure, { readonly resource: StarvedResource; readonly atMs: number }>()
   #shortages: readonly Shortage[] = []
-  readonly #evictedAtMs = new WeakMap<PodWorker, number>()
+  readonly #evictedAtMs = new WeakMap<ParkableWorker, number>()
 
   /** @throws Error if the thresholds are invalid */
   constructor(context: WorkerContext, manager: PodManager) {
@@ -71,8 +71,9 @@ export class EvictionManager {
       .filter(isDefined)
   }
 
-  /** Synchronizes every ten seconds until the signal aborts. */
+  /** Synchronizes periodically until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
+    const periodMs = this.#context.config.samplingPeriodMs ?? samplingPeriodMsDefault
     const { clock, log } = this.#context.platform
     for (;;) {
       try {
@@ -135,14 +136,14 @@ export class EvictionManager {
     this.#evict(worker, evictionMessage(first, shortage))
   }
 
-  #running(): readonly PodWorker[] {
+  #running(): readonly ParkableWorker[] {
     return this.#manager.pods
       .map((pod) => this.#manager.worker(pod.metadata.uid))
       .filter((worker) => worker !== undefined)
       .filter((worker) => !worker.isFinished)
   }
 
-  async #useOf(worker: PodWorker, { pressure, resource }: Shortage): Promise<number> {
+  async #useOf(worker: ParkableWorker, { pressure, resource }: Shortage): Promise<number> {
     if (pressure === 'Disk') {
       const { volumes, containers } = await this.#storageUse(
         worker,
@@ -158,7 +159,7 @@ export class EvictionManager {
     }, 0)
   }
 
-  async #storageUse({ pod }: PodWorker, unit: 'bytes' | 'inodes' = 'bytes'): Promise<StorageUse> {
+  async #storageUse({ pod }: ParkableWorker, unit: 'bytes' | 'inodes' = 'bytes'): Promise<StorageUse> {
     const { runtime, volumes } = this.#context.host
     const uid = pod.metadata.uid
     const paths = new Map<string, string>()
@@ -182,7 +183,7 @@ export class EvictionManager {
     return use
   }
 
-  #evict(worker: PodWorker, message: string): void {
+  #evict(worker: ParkableWorker, message: string): void {
     if (this.#evictedAtMs.has(worker)) return
     this.#evictedAtMs.set(worker, this.#context.platform.clock.monotonicMs())
     this.#context.events.event(worker.pod, 'Warning', 'Evicted', message)

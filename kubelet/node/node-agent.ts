@@ -18,7 +18,7 @@ import { jitter, type Random } from '../../lib/platform/random.ts'
 import { withAnySignal } from '../../lib/platform/async/signals.ts'
 import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import type { NodePressure } from '../eviction/thresholds.ts'
-import type { KubeletConfig } from '../kubelet-config.ts'
+import { type KubeletConfig, samplingPeriodMsDefault } from '../kubelet-config.ts'
 import type { NodeHost } from '../host/node-host.ts'
 import type { KubeletPlatform } from '../platform.ts'
 import {
@@ -34,7 +34,6 @@ const leaseNamespace = 'kube-node-lease'
 const leaseSeconds = 40
 const renewMs = 10_000
 const renewJitter = 0.04
-const statusMs = 10_000
 const reportMs = 300_000
 
 export interface NodeAgentOptions {
@@ -107,8 +106,9 @@ export class NodeAgent {
 
   /** Runs until the task group closes. */
   start(): void {
-    const { tasks, platform } = this.#options
+    const { config, tasks, platform } = this.#options
     const { clock } = platform
+    const statusMs = config.samplingPeriodMs ?? samplingPeriodMsDefault
     const polling = pollingClock(clock)
     const liveness = livenessClock(clock)
     tasks.run('node status', (signal) =>
@@ -122,7 +122,8 @@ export class NodeAgent {
     )
     tasks.run('node lease', (signal) =>
       this.#repeat('node lease', liveness, signal, async () => {
-        await this.#renew(signal)
+        const renew = (): Promise<void> => this.#renew(signal)
+        await (config.shared?.renewals.run(renew, signal) ?? renew())
         await sleep(liveness, jitter(this.#random, renewMs, renewJitter), signal)
       }),
     )

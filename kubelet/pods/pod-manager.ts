@@ -25,7 +25,7 @@ import type { PodSandbox } from '../network/pod-network.ts'
 import { graceSecondsOf } from './pod-plan.ts'
 import type { KubeletPod } from './pod.ts'
 import { admitResize } from './resize.ts'
-import { PodWorker } from './pod-worker.ts'
+import { ParkableWorker } from './parkable-worker.ts'
 import type { StatusManager } from './status-manager.ts'
 import type { WorkerContext } from './worker-context.ts'
 import { isStaticPod } from '../static/local-pod.ts'
@@ -42,7 +42,7 @@ export interface PodManagerOptions {
 }
 
 interface Entry {
-  readonly worker: PodWorker
+  readonly worker: ParkableWorker
   /** The pod was deleted, so its state is removed once it has terminated. */
   isGone: boolean
   /** The desired pod while its resize is deferred. */
@@ -69,7 +69,7 @@ export class PodManager {
     return Array.from(this.#entries.values(), ({ worker }) => worker.pod)
   }
 
-  worker(uid: string): PodWorker | undefined {
+  worker(uid: string): ParkableWorker | undefined {
     return this.#entries.get(uid)?.worker
   }
 
@@ -78,7 +78,7 @@ export class PodManager {
     return this.#entries.has(uid) || this.#isBeingRemoved(uid)
   }
 
-  find(namespace: string, name: string): PodWorker | undefined {
+  find(namespace: string, name: string): ParkableWorker | undefined {
     for (const { worker } of this.#entries.values()) {
       if (worker.pod.metadata.namespace === namespace && worker.pod.metadata.name === name) return worker
     }
@@ -181,7 +181,8 @@ export class PodManager {
 
   /** Requests a sync of one pod, or of all pods if `podUid` is undefined. */
   notify(podUid: string | undefined): void {
-    for (const [uid, { worker }] of this.#entries) if (podUid === undefined || podUid === uid) worker.notify()
+    if (podUid !== undefined) this.worker(podUid)?.notify()
+    else for (const { worker } of this.#entries.values()) worker.notify()
   }
 
   /** Stops the workers. Containers keep running. */
@@ -191,7 +192,7 @@ export class PodManager {
 
   #start(pod: KubeletPod): void {
     const uid = pod.metadata.uid
-    const worker = new PodWorker({
+    const worker = new ParkableWorker({
       context: this.#options.context,
       pod,
       sandbox: this.#claimSandbox(uid),
@@ -200,6 +201,10 @@ export class PodManager {
         this.#retryResizes()
         const entry = this.#entries.get(uid)
         if (entry?.isGone === true) this.#dispose(uid, entry)
+      },
+      onParked: (released) => {
+        this.#options.status.forgetOnceWritten(uid)
+        this.#options.tasks.run('close the worker of a parked pod', () => released.close())
       },
     })
     this.#entries.set(uid, { worker, isGone: false, deferred: undefined })
@@ -321,7 +326,7 @@ export class PodManager {
     this.#remove(uid, entry.worker)
   }
 
-  #remove(uid: string, worker?: PodWorker): void {
+  #remove(uid: string, worker?: ParkableWorker): void {
     const { context } = this.#options
     // Stop the cleanup if the pod reappears with the same uid, which happens when the store is reset to a
     // backup.

@@ -11,7 +11,7 @@
  * clock, which can step, so they are judged again by a pass in every sync period.
  */
 import { toHex } from '../../lib/platform/encoding/hex.ts'
-import { isPodTerminal } from '../../lib/api/core/pod-conditions.ts'
+import { isPodReady, isPodTerminal } from '../../lib/api/core/pod-conditions.ts'
 import { qosClass } from '../../lib/api/core/pod-resources.ts'
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import type { PodStatus, ResourceRequirements } from '../../lib/api/types.ts'
@@ -71,8 +71,12 @@ export interface PodWorkerOptions {
   readonly pod: KubeletPod
   /** The existing sandbox of an adopted pod. */
   readonly sandbox: PodSandbox | undefined
+  /** What an earlier worker in this process has reported. */
+  readonly status?: PodStatus | undefined
   /** Called once, when the pod has fully terminated. */
   readonly onFinished: () => void
+  /** Called after a pass if the pod is ready, and a worker that adopted it now would lack nothing. */
+  readonly onSteady: () => void
 }
 
 export class PodWorker {
@@ -81,6 +85,7 @@ export class PodWorker {
   readonly #upkeep: VolumeUpkeep
   readonly #firstSeenAtMs: number
   readonly #onFinished: () => void
+  readonly #onSteady: () => void
   readonly #handle: PodWorkerHandle
   /** By container name. */
   readonly #workers = new Map<string, ContainerWorker>()
@@ -97,7 +102,7 @@ export class PodWorker {
   /** `outdated`: something has changed since the last pass began, so another one follows. */
   #loop: 'idle' | 'running' | 'outdated' = 'idle'
   /** Until this worker has reported a status, `#status` follows the status in the API. */
-  #hasReported = false
+  #hasReported: boolean
 
   constructor(options: PodWorkerOptions) {
     const { context, pod } = options
@@ -105,9 +110,11 @@ export class PodWorker {
     this.#context = context
     this.#pod = pod
     this.#state = newPodState(options.sandbox)
-    this.#status = pod.status
+    this.#status = options.status ?? pod.status
+    this.#hasReported = options.status !== undefined
     this.#firstSeenAtMs = clock.monotonicMs()
     this.#onFinished = options.onFinished
+    this.#onSteady = options.onSteady
     this.#tasks = new TaskGroup((error, name) => {
       if (error instanceof AssertionFailed) return context.platform.fatal(error)
       log.error('a pod operation failed', {
@@ -232,6 +239,7 @@ export class PodWorker {
       } finally {
         this.#loop = 'idle'
       }
+      if (this.#isSteady) this.#onSteady()
     })
   }
 
@@ -240,6 +248,14 @@ export class PodWorker {
     this.#timer?.cancel()
     for (const worker of this.#workers.values()) worker.stop()
     await this.#tasks.close()
+  }
+
+  get #isSteady(): boolean {
+    if (this.#tasks.isClosed || this.#state.lifecycle.kind !== 'active' || !this.#context.mayStart())
+      return false
+    if (this.#resizePending !== undefined || this.#superseded.size > 0 || this.hasStaleVolumes) return false
+    const isBusy = [...this.#workers.values()].some((one) => one.operation ?? one.failure ?? one.crashBackoff)
+    return !isBusy && isPodReady({ ...this.#pod, status: this.#status })
   }
 
   get #hasTermination(): boolean {

@@ -31,6 +31,8 @@ interface Entry {
   written: PodStatus | undefined
   isDeleted: boolean
   isWriting: boolean
+  /** The entry is dropped as soon as its status has been written. */
+  isReleased: boolean
   /** Runs while a new pod's Pending status is held back. */
   hold: Timer | undefined
 }
@@ -74,6 +76,7 @@ export class StatusManager {
         written: undefined,
         isDeleted: false,
         isWriting: false,
+        isReleased: false,
         hold:
           this.#pendingDelayMs > 0
             ? this.#clock.setTimer(this.#pendingDelayMs, () => this.#wake(uid))
@@ -92,6 +95,7 @@ export class StatusManager {
       if (deepEqual(entry.written, status)) entry.written = status
       entry.status = status
       entry.isFinished = isFinished
+      entry.isReleased = false
     }
     const isHeld = this.#entries.get(uid)?.hold && status.phase === 'Pending' && !isFinished
     if (!isHeld) this.#wake(uid)
@@ -100,6 +104,14 @@ export class StatusManager {
   /** Called when the pod has been deleted. */
   forget(uid: string): void {
     this.#entries.delete(uid)
+  }
+
+  /** Frees the memory of a pod's status, without losing a status that still has to be written. */
+  forgetOnceWritten(uid: string): void {
+    const entry = this.#entries.get(uid)
+    if (entry === undefined) return
+    entry.isReleased = true
+    if (!needsWork(entry)) this.forget(uid)
   }
 
   async close(): Promise<void> {
@@ -118,6 +130,7 @@ export class StatusManager {
         await this.#work(uid, entry, signal)
       } finally {
         entry.isWriting = false
+        if (entry.isReleased && this.#entries.get(uid) === entry) this.forget(uid)
       }
     })
   }

@@ -5,7 +5,7 @@
  *   impersonate their own users. Certificates and handshakes would otherwise take half of their start time.
  * - Without, node N has `fake-N.kubeconfig`, `fake-N-server.crt` and a connection of its own.
  */
-import { createInformers } from '../../lib/client/index.ts'
+import { createInformers, EventCorrelator } from '../../lib/client/index.ts'
 import { createFakeNodeHost, type KubeletConfig, startKubelet } from '../index.ts'
 import { coalescingClock, sleep } from '../../lib/platform/clock.ts'
 import { deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
@@ -14,6 +14,7 @@ import type { Component, Platform } from '../../lib/platform/platform.ts'
 import { Semaphore } from '../../lib/platform/async/semaphore.ts'
 import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { type ApiAccess, clientFromSettings, readApiAccess } from '../../lib/component/api-access.ts'
+import { samplingPeriodMsDefault } from '../kubelet-config.ts'
 import type { KubeletFlags } from './flags.ts'
 
 /** Hundreds of simultaneous starts in one process would all time out. */
@@ -22,8 +23,19 @@ const startsMax = 32
 const requestsMax = 128
 /** Likewise for watch events. Otherwise the response to a renewal waits while thousands of pods start. */
 const watchReadsMax = 16
+/**
+ * After a pause of the process, all nodes renew their Leases at once. An apiserver would refuse most of them,
+ * and an unlucky node would become NotReady during its backoff. So they wait here, in order.
+ */
+const renewalsMax = 800
 /** Each node has two watches, and an apiserver allows 1,000 streams per connection. */
 const nodesPerConnection = 100
+
+/**
+ * The process samples at most this many nodes in a second. A fake machine's usage never changes, and sampling
+ * thousands of them every 10 s would delay their heartbeats.
+ */
+const samplesPerSecond = 100
 
 interface Credentials {
   readonly access: ApiAccess
@@ -49,7 +61,9 @@ export async function startFakeNodes(
   const starting = new Semaphore(startsMax)
   const sharedInFlight = new Semaphore(requestsMax)
   const reading = new Semaphore(watchReadsMax)
-  const nextTurn = (): Promise<void> => reading.run(() => sleep(platform.clock, 0))
+  // A watch event also waits behind the queued requests. Otherwise pods would start faster than their statuses
+  // can be written, and the backlog would fill the heap.
+  const nextTurn = (): Promise<void> => reading.run(() => sharedInFlight.run(() => sleep(platform.clock, 0)))
   const connect = async (index: number): Promise<Pick<KubeletConfig, 'client' | 'serverTls'>> => {
     const { access, serverTls } = shared ?? (await read(nameOf(index)))
     const options = { tls: access.context.tls, connectTimeoutMs: deadlinesMs.handshake, prefersHttp2: true }
@@ -58,7 +72,7 @@ export async function startFakeNodes(
     const http = shared ? impersonating(connection, nameOf(index)) : connection
     // The client can probe the apiserver rarely, because the Lease renewal every 10 s already shows whether
     // the apiserver is alive.
-    const tuning = { http, inFlightMax: 1, sharedInFlight, probeAfterMs: 15_000, isEager: false }
+    const tuning = { http, inFlightMax: 1, sharedInFlight, probeAfterMs: 60_000, isEager: false }
     return {
       client: clientFromSettings(platformOf(platform, index), access, 'skedia-kubelet', tuning),
       serverTls,
@@ -66,13 +80,22 @@ export async function startFakeNodes(
   }
   const tasks = new TaskGroup((error) => platform.fatal(error))
   const { client } = await connect(0)
-  const sharedInformers = createInformers(platform, client, tasks)
-  sharedInformers.start()
+  const informers = createInformers(platform, client, tasks)
+  informers.start()
+  const count = flags.fakeNodes ?? 0
+  const config = {
+    ...common,
+    shared: {
+      informers,
+      eventCorrelator: new EventCorrelator(platform.clock),
+      rootCaReads: new Map(),
+      renewals: new Semaphore(renewalsMax),
+    },
+    samplingPeriodMs: Math.max(samplingPeriodMsDefault, (count / samplesPerSecond) * 1000),
+  }
   const started = await Promise.all(
-    Array.from({ length: flags.fakeNodes ?? 0 }, (_, index) =>
-      starting.run(async () =>
-        startNode(platform, index, { ...common, sharedInformers, ...(await connect(index)) }),
-      ),
+    Array.from({ length: count }, (_, index) =>
+      starting.run(async () => startNode(platform, index, { ...config, ...(await connect(index)) })),
     ),
   )
   return {
@@ -131,6 +154,7 @@ async function startNode(platform: Platform, index: number, config: KubeletConfi
       pendingStatusDelayMs: 3_000,
       syncPeriodMs: 300_000,
       skipsTokens: true,
+      parksPlainPods: true,
     },
     createFakeNodeHost(own, { podCidr }),
   )

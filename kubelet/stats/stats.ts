@@ -4,6 +4,7 @@ import { messageOf } from '../../lib/platform/assert.ts'
 import { formatTime, pollingClock, sleep } from '../../lib/platform/clock.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
+import { samplingPeriodMsDefault } from '../kubelet-config.ts'
 import type { PodManager } from '../pods/pod-manager.ts'
 import type { KubeletPod } from '../pods/pod.ts'
 import type { WorkerContext } from '../pods/worker-context.ts'
@@ -19,7 +20,6 @@ import {
   type VolumeUsage,
 } from './summary.ts'
 
-const readingMs = 10_000
 /** A rate over a shorter interval is mostly noise. */
 const rateSpanMsMin = 1_000
 
@@ -66,6 +66,7 @@ export class Stats {
   /** Samples until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#context.platform
+    const periodMs = this.#context.config.samplingPeriodMs ?? samplingPeriodMsDefault
     while (!signal.aborted) {
       try {
         if (!this.#context.isSimulated) await this.#pods()
@@ -74,7 +75,7 @@ export class Stats {
         // A container can exit while it is being sampled. The next round recovers.
         log.info('failed to collect resource usage', { error: messageOf(error) })
       }
-      await sleep(pollingClock(clock), readingMs, signal)
+      await sleep(pollingClock(clock), periodMs, signal)
     }
   }
 

@@ -15,6 +15,12 @@ export type ConfigMapReader = (
   signal: AbortSignal,
 ) => Promise<ConfigMap>
 
+/** The recent reads of the root CA, by namespace. */
+export type RootCaReads = Map<
+  string | undefined,
+  { readonly expiresMs: number; readonly read: Promise<ConfigMap> }
+>
+
 const rootCaName = 'kube-root-ca.crt'
 const rootCaTtlMs = 50_000
 
@@ -23,11 +29,8 @@ export function createConfigMapReader(
   clock: Clock,
   client: ComponentClient,
   closed: AbortSignal,
+  shared: RootCaReads = new Map(),
 ): ConfigMapReader {
-  const shared = new Map<
-    string | undefined,
-    { readonly expiresMs: number; readonly read: Promise<ConfigMap> }
-  >()
   return (namespace, name, signal) => {
     if (name !== rootCaName) return client.resource(configMaps, namespace).get(name, { signal })
     const nowMs = clock.monotonicMs()

@@ -44,14 +44,14 @@ export const eventQueueLengthMax = 1000
 const attemptsMax = 6
 const retryBaseMs = 500
 
-/** Creates a recorder, whose writer runs until `close`. */
+/** Creates a recorder, whose writer runs until `close`. Several recorders may share one `correlator`. */
 export function createEventRecorder(
   platform: Pick<ClientPlatform, 'clock' | 'random' | 'log'>,
   client: ComponentClient,
   source: EventSourceOptions,
+  correlator: EventCorrelator = new EventCorrelator(platform.clock),
 ): EventRecorder {
   const queue = new BoundedQueue<Event>(eventQueueLengthMax)
-  const correlator = new EventCorrelator(platform.clock)
   const random = platform.random.fork(`events/${source.component}/${source.host ?? ''}`)
   const tasks = new TaskGroup((error) =>
     platform.log.error('event writer ended', { error: messageOf(error) }),

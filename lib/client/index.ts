@@ -29,6 +29,7 @@ export { createApiClient, type PooledApiClient } from './create-client.ts'
 export { type ReviewAttributes, DelegatedAuth } from './delegated-auth.ts'
 export {
   createEventRecorder,
+  EventCorrelator,
   type EventRecorder,
   type EventSourceOptions,
   referenceTo,

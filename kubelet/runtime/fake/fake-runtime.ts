@@ -31,7 +31,8 @@ interface FakeContainer {
   readonly spec: ScriptedSpec
   program: ContainerScript
   record: ContainerRecord
-  log: Uint8Array
+  /** Text takes far less memory than a buffer for each container. */
+  log: string
   timer: Timer | undefined
   readyTimer?: Timer
   isTerminating?: boolean
@@ -102,7 +103,7 @@ export class FakeRuntime implements OciRuntime {
       ...(program.probeDelayMsMax === undefined ? {} : { probeDelayMsMax: program.probeDelayMsMax }),
     }
     const kept = { arguments: spec.arguments, owner: spec.owner }
-    this.#containers.set(spec.id, { spec: kept, program, record, log: new Uint8Array(), timer: undefined })
+    this.#containers.set(spec.id, { spec: kept, program, record, log: '', timer: undefined })
     await sleep(this.#options.clock, this.#options.createMs)
     return []
   }
@@ -194,7 +195,8 @@ export class FakeRuntime implements OciRuntime {
   openLog(id: string): OpenLog {
     const container = this.#container(id)
     return {
-      read: (position, lengthMax) => container.log.slice(position, position + lengthMax),
+      read: (position, lengthMax) =>
+        new TextEncoder().encode(container.log).slice(position, position + lengthMax),
       hasNext: () => false,
       next: () => {},
       close: () => {},
@@ -284,10 +286,6 @@ export class FakeRuntime implements OciRuntime {
 
   #log(container: FakeContainer, line: string): void {
     const stamp = formatMicroTime(this.#options.clock.wallMs()).replace('Z', '000Z')
-    const bytes = new TextEncoder().encode(`${stamp} stdout F ${line}\n`)
-    const log = new Uint8Array(container.log.length + bytes.length)
-    log.set(container.log)
-    log.set(bytes, container.log.length)
-    container.log = log
+    container.log += `${stamp} stdout F ${line}\n`
   }
 }

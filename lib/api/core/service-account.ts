@@ -37,3 +37,6 @@ export const serviceAccounts = defineKind<ServiceAccount>({
     ageColumn(),
   ],
 })
+
+/** How the name of the volume begins that admission adds to a pod for its ServiceAccount's token. */
+export const tokenVolumePrefix = 'kube-api-access-'
