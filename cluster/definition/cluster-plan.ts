@@ -28,7 +28,7 @@ export const portBlockSize = 120
 export const apiserversMax = 9
 export const membersMax = 9
 export const nodesMax = 20
-export const fakeNodesMax = 1000
+export const fakeNodesMax = 5000
 /** Address ranges 10.(64…95) for nodes and 10.(244…213) for pods. */
 export const networksMax = 32
 /** The well-known port is always free in a node's network namespace. */

@@ -40,6 +40,9 @@ export function v8Flags(startedAs: StartedAs): readonly string[] {
 /** Above this many nodes, a cluster's speed matters more than its memory when idle. */
 const smallClusterNodesMax = 10
 
+/** Above this many nodes, heaps reach gigabytes, and the machine's memory becomes the limit. */
+const largeClusterNodesMax = 1000
+
 /** The flags for one process of a cluster. If a flag is repeated, the last value applies. */
 export function componentV8Flags(component: string, nodeCount: number): readonly string[] {
   const isLarge = nodeCount > smallClusterNodesMax
@@ -50,7 +53,22 @@ export function componentV8Flags(component: string, nodeCount: number): readonly
   // Requests that wait for the store outlive a small young generation, and are then copied twice.
   const needsLargeYoungGeneration = isLarge ? component !== 'store' : component === 'apiserver'
   if (needsLargeYoungGeneration) flags.push('--max-semi-space-size=16')
-  return flags
+  return nodeCount > largeClusterNodesMax ? withHugeHeap(component, flags) : flags
+}
+
+function withHugeHeap(component: string, flags: readonly string[]): readonly string[] {
+  if (component === 'store' || component === 'front') return flags
+  return [
+    // Marking gigabytes on the main thread stops a process for many seconds, so a helper thread does that.
+    // The short collections stay on the main thread, which thus never waits for a starved helper.
+    ...flags.filter((flag) => flag !== '--single-threaded-gc'),
+    '--no-parallel-scavenge',
+    '--heap-growing-percent=50',
+    // Node's default limit is as low as 2 GB on a small machine.
+    '--max-old-space-size=8192',
+    // The fake nodes have thousands of requests in flight, which should end before they are promoted.
+    ...(component === 'kubelet' ? ['--max-semi-space-size=128'] : []),
+  ]
 }
 
 export function mallocEnvironment(startedAs: StartedAs): Readonly<Record<string, string>> {

@@ -7,6 +7,7 @@ import {
   issuerCommonName,
   publicKeyIn,
 } from '../../lib/platform/node/certificate-check.ts'
+import { availableMemoryBytes } from '../../lib/platform/node/available-memory.ts'
 import type * as issuer from '../../lib/platform/node/certificates.ts'
 import { type FreeSpace, spaceAt } from '../../lib/platform/node/free-space.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
@@ -27,6 +28,7 @@ export interface ClusterPlatform extends Platform {
   backendAt(directory: string): 'level' | BackendHost
   /** Undefined if the path cannot be examined. */
   readonly spaceAt: (path: string) => FreeSpace | undefined
+  readonly availableMemoryBytes: () => number
 }
 
 /** The X.509 library is slow to load, and most starts issue no certificate. */
@@ -47,5 +49,6 @@ export function createClusterPlatform(component: string, firstTokenKey?: Promise
     },
     backendAt: () => 'level',
     spaceAt,
+    availableMemoryBytes,
   }
 }

@@ -136,12 +136,14 @@ async function inspectMachine(
 }
 
 /** @throws CliError if the components would run out of file descriptors */
-export function requireOpenFiles(files: Files): void {
+export function requireOpenFiles(files: Files, fakeNodes = 0): void {
   const limit = openFilesLimit((path) => files.readText(path))
-  if (limit >= openFilesMin) return
+  // All fake nodes share one process. Each has a listening socket, and a hundred share a connection.
+  const needed = Math.max(openFilesMin, Math.ceil(fakeNodes * 1.02) + 64)
+  if (limit >= needed) return
   throw new CliError({
     code: 'E_PERMISSION',
-    message: `a cluster needs at least ${openFilesMin} open files for each process`,
+    message: `a cluster needs at least ${needed} open files for each process`,
     found: `the limit is ${limit}`,
     fixes: [{ command: raiseOpenFilesCommand }],
   })

@@ -11,6 +11,7 @@ import {
   readClusterFile,
   toClusterFile,
 } from '../definition/cluster-file.ts'
+import { memoryNotes } from '../host/memory-estimate.ts'
 import { ephemeralPortNotes } from '../host/ports.ts'
 import { resolveCluster, type UpOptions } from '../options/up-options.ts'
 import { allClusters, type FoundCluster, rememberCluster } from '../state/directory/location.ts'
@@ -60,7 +61,7 @@ export async function defineCluster(
     await (await import('../operations/rebuild/rebuild.ts')).settleRebuild(options, options)
   const existing = readExisting(options)
   if (existing?.isRemoved && backup === undefined) throw removedError(existing)
-  if (existing === undefined) requireOpenFiles(platform.files)
+  if (existing === undefined) requireOpenFiles(platform.files, options.requested.fakeNodes)
   const runtime = await chooseRuntime(shell, platform, {
     dir,
     existing,
@@ -101,6 +102,7 @@ export async function defineCluster(
       )
     : await resolve(options.requested, existing && continued(options, existing, journal))
   for (const note of ephemeralPortNotes(platform.files, cluster.basePort)) options.onNote(note)
+  for (const note of memoryNotes(cluster, platform.availableMemoryBytes())) options.onNote(note)
   defineAddress(platform, { cluster, dir }, backup ? undefined : existing)
   claimNodes(platform, { cluster, dir })
   journal.drop(({ kind }) => kind === 'upgrade')

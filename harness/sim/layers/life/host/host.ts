@@ -201,6 +201,7 @@ export class Host {
       log: this.#logOf(sim, pid, logFile),
       x509: simX509(sim.platform),
       backendAt: (directory) => fileBackendHost({ clock: sim.platform.clock, disk }, directory),
+      availableMemoryBytes: () => Number.POSITIVE_INFINITY,
       spaceAt: (path) => {
         const { freeBytes = roomyBytes, lacksInodes, isReadOnly } = this.machine.disk.faults
         return {
