@@ -77,13 +77,21 @@ program
   .description('idle cost, and time until Deployments are ready on fake nodes')
   .option('--nodes <n>', 'fake nodes; 0 for the default cluster', parseNumber, 50)
   .option('--pods <n>', 'pods, in Deployments of 100', parseNumber, 1000)
-  .option('--idle-seconds <s>', 'how long to settle, and then to measure idle CPU', parseNumber, 10)
+  .option(
+    '--idle-seconds <s>',
+    'how long to settle, to measure idle CPU, and to measure latency',
+    parseNumber,
+    10,
+  )
   .option('--timeout-seconds <s>', 'how long to wait for the pods', parseNumber, 600)
   .option(
     '--upstream <dir>',
     'also measure the kube-apiserver, kube-controller-manager and kube-scheduler there',
   )
-  .option('--faults', 'afterwards, kill the store leader and an apiserver (Skedia only)')
+  .option(
+    '--faults',
+    'afterwards, kill the store leader, an apiserver and the controller-manager (Skedia only)',
+  )
   .option('--port <p>', 'first of 140 ports', parseNumber, 22_200)
   .action((flags: ClusterBenchOptions) => withPorts(flags.port, 140, () => benchCluster(flags)))
 

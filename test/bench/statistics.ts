@@ -18,3 +18,10 @@ export function spread(values: readonly number[]): string {
   const max = Number(Math.max(...values).toPrecision(3))
   return min === max ? `${middle}` : `${middle} (${min}–${max})`
 }
+
+/** The smallest value that at least `share` of the values do not exceed. @throws when there is none */
+export function percentile(values: readonly number[], share: number): number {
+  const value = values.toSorted((one, other) => one - other)[Math.ceil(values.length * share) - 1]
+  if (value === undefined) throw new Error('cannot take a percentile of no values')
+  return value
+}

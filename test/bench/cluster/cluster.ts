@@ -6,11 +6,13 @@ import type { ChildProcess } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { mallocEnvironment } from '../../../cluster/definition/memory-settings.ts'
-import { type E2eCluster, parseJsonOutput } from '../../e2e/cluster.ts'
+import type { E2eCluster } from '../../e2e/cluster.ts'
 import { cpuMicroseconds, end, pidOf, startChild, pollUntil } from '../../../harness/real/children.ts'
 import { requireUpstreamPrograms, UpstreamPlane } from '../../processes/upstream-plane.ts'
 import { withCluster } from '../driver.ts'
 import { memoryOf } from '../memory.ts'
+import { percentile } from '../statistics.ts'
+import { killEachComponent } from './large-cluster-faults.ts'
 import { BenchWorkload } from './workload.ts'
 
 export interface ClusterBenchOptions {
@@ -26,7 +28,8 @@ export interface ClusterBenchOptions {
 
 type Pids = ReadonlyMap<string, number>
 
-const pollMs = 2_000
+/** A poll lists all Deployments, so a large cluster is polled less often. */
+const pollMsOf = (pods: number): number => Math.max(2_000, pods / 15)
 const startSecondsMax = 300
 /**
  * Skedia's apiserver lets the fake nodes' certificate impersonate each of those nodes. kube-apiserver needs
@@ -55,7 +58,7 @@ export async function benchCluster(options: ClusterBenchOptions): Promise<void> 
     report('start to Ready', `${(readyMs / 1000).toFixed(1)} s`)
     const pids = cluster.pids()
     await measure(new BenchWorkload(cluster), pids, options)
-    if (options.faults) await injectFaults(cluster)
+    if (options.faults) await injectFaults(cluster, options)
     if (upstream === undefined) return
     const fakeNodesCommand = readFileSync(`/proc/${pids.get('fake')}/cmdline`, 'utf8')
       .split('\0')
@@ -122,11 +125,14 @@ async function measureUpstream(
 async function measure(workload: BenchWorkload, pids: Pids, options: ClusterBenchOptions): Promise<void> {
   const { pods, idleSeconds } = options
   const sinceMs = Date.now()
+  let idleCores = 0
   if (idleSeconds > 0) {
     await delay(idleSeconds * 1000) // lets the work of the start finish
     const idleCpu = cpuMeter(pids)
     await delay(idleSeconds * 1000)
-    report('idle CPU', breakdown(idleCpu(idleSeconds * 10_000), '% of a core'))
+    const percents = idleCpu(idleSeconds * 10_000)
+    idleCores = sumOf(percents, /./) / 100
+    report('idle CPU', breakdown(percents, '% of a core'))
     report('idle memory', memory(pids))
   }
   if (pods === 0) return
@@ -136,31 +142,44 @@ async function measure(workload: BenchWorkload, pids: Pids, options: ClusterBenc
   let ready = 0
   let slowestMs = 0
   while (ready < pods && performance.now() - startMs < options.timeoutSeconds * 1000) {
-    await delay(pollMs)
+    await delay(pollMsOf(pods))
     slowestMs = Math.max(slowestMs, await workload.responseMs().catch(() => Infinity))
     ready = await workload.readyPods().catch(() => ready)
   }
+  const heartbeatsMs = idleCores * (performance.now() - startMs)
   report('pods ready', `${ready} of ${pods} after ${secondsSince(startMs)}`)
   report('slowest new connection', slowestMs === Infinity ? 'failed' : `${Math.round(slowestMs)} ms`)
   const exited = [...pids].filter(([, pid]) => !existsSync(`/proc/${pid}`)).map(([name]) => name)
   if (exited.length > 0) report('processes that exited', exited.join(', '))
   else {
-    if (ready > 0) report('CPU per ready pod', breakdown(cpu(ready * 1000), 'ms'))
+    if (ready > 0) reportCpuPerPod(cpu(ready * 1000), heartbeatsMs / ready)
     report('memory', memory(pids))
   }
+  if (idleSeconds > 0) await reportLatencies(workload, idleSeconds)
   await reportHealth(workload, sinceMs)
 }
 
-async function injectFaults(cluster: E2eCluster): Promise<void> {
+function reportCpuPerPod(byProcess: ReadonlyMap<string, number>, idleShareMs: number): void {
+  report('CPU per ready pod', breakdown(byProcess, 'ms'))
+  if (idleShareMs > 0) report('  without idle CPU', `${(sumOf(byProcess, /./) - idleShareMs).toFixed(1)} ms`)
+}
+
+async function reportLatencies(workload: BenchWorkload, seconds: number): Promise<void> {
+  const samples = await workload.latenciesMs(seconds * 1000)
+  const parts = Object.entries(samples).map(
+    ([verb, all]) => `${verb} ${Math.round(percentile(all, 0.99))} ms`,
+  )
+  report('p99 with all pods', `${parts.join(', ')} (${samples.create.length} requests each)`)
+}
+
+async function injectFaults(cluster: E2eCluster, { pods }: ClusterBenchOptions): Promise<void> {
   const sinceMs = Date.now()
-  for (const target of ['leader', 'a1']) {
-    const { apiFailoverMs, lost }: Record<string, number> = parseJsonOutput(
-      await cluster.mustSkedia('kill', target, '--json'),
-    )
-    report(`kill ${target}`, `API writes resumed after ${apiFailoverMs} ms, ${lost} lost`)
-  }
-  await delay(60_000) // longer than the grace period for node heartbeats
-  await reportHealth(new BenchWorkload(cluster), sinceMs)
+  const hasSurvived = await killEachComponent(cluster, report)
+  const workload = new BenchWorkload(cluster)
+  await reportHealth(workload, sinceMs)
+  const intact = await workload.podsIntactSince(sinceMs)
+  report('pods still running', `${intact} of ${pods}`)
+  if (!hasSurvived || intact !== pods) process.exitCode = 1
 }
 
 async function reportHealth(workload: BenchWorkload, sinceMs: number): Promise<void> {
@@ -180,12 +199,13 @@ function memory(pids: Pids): string {
 }
 
 function breakdown(byProcess: ReadonlyMap<string, number>, unit: string): string {
-  const total = (pattern: RegExp): number =>
-    Number(
-      [...byProcess].reduce((sum, [name, value]) => sum + (pattern.test(name) ? value : 0), 0).toPrecision(3),
-    )
+  const total = (pattern: RegExp): number => Number(sumOf(byProcess, pattern).toPrecision(3))
   const parts = Object.entries(groups).map(([group, pattern]) => `${group} ${total(pattern)}`)
   return `${total(/./)} ${unit} (${parts.join(', ')})`
+}
+
+function sumOf(byProcess: ReadonlyMap<string, number>, names: RegExp): number {
+  return [...byProcess].reduce((sum, [name, value]) => sum + (names.test(name) ? value : 0), 0)
 }
 
 function secondsSince(startMs: number): string {
