@@ -1,6 +1,6 @@
 /**
- * Estimates a cluster's memory, so that `up` can warn before the kernel kills a process. The sizes are rounded
- * from the measurements in docs/reference/performance.md.
+ * Estimates a cluster's memory, so that `up` can warn before the kernel kills a process. The sizes are
+ * rounded from the measurements in docs/reference/performance.md.
  */
 import type { ClusterFile } from '../definition/cluster-file.ts'
 

@@ -61,8 +61,8 @@ export async function startFakeNodes(
   const starting = new Semaphore(startsMax)
   const sharedInFlight = new Semaphore(requestsMax)
   const reading = new Semaphore(watchReadsMax)
-  // A watch event also waits behind the queued requests. Otherwise pods would start faster than their statuses
-  // can be written, and the backlog would fill the heap.
+  // A watch event also waits behind the queued requests. Otherwise pods would start faster than their
+  // statuses can be written, and the backlog would fill the heap.
   const nextTurn = (): Promise<void> => reading.run(() => sharedInFlight.run(() => sleep(platform.clock, 0)))
   const connect = async (index: number): Promise<Pick<KubeletConfig, 'client' | 'serverTls'>> => {
     const { access, serverTls } = shared ?? (await read(nameOf(index)))

@@ -12,11 +12,11 @@ async function startWriter(config: Partial<ApiClientConfig> = {}) {
   const connection = platform.network.httpClient({ connectTimeoutMs: 5000 })
   const hosts: string[] = []
   const http: HttpClient = {
+    ...connection,
     request: (call) => {
       if (call.method === 'POST') hosts.push(new URL(call.url).hostname)
       return connection.request(call)
     },
-    close: () => connection.close(),
   }
   const servers = ['http://a1:6443', 'http://a2:6443']
   const client = createApiClient(platform, { servers, userAgent: 'k', isEager: true, http, ...config })
@@ -36,8 +36,8 @@ async function startWriter(config: Partial<ApiClientConfig> = {}) {
         })
     }
     await world.settle(Promise.all(Array.from({ length: loops }, loop)))
-    const [a1 = 0, a2 = 0] = ['a1', 'a2'].map((name) => hosts.filter((host) => host === name).length)
-    return { a1, a2, failures }
+    const countOf = (name: string) => hosts.filter((host) => host === name).length
+    return { a1: countOf('a1'), a2: countOf('a2'), failures }
   }
   return { world, write }
 }

@@ -414,7 +414,7 @@ function statusIn(text: string): Status | undefined {
   }
 }
 
-/** Watches, and a leader's renewals of its Lease, stay with the preferred server. Other writes may go to any. */
+/** Reads and the renewals of a Lease stay with the preferred server. Other writes may go to any. */
 function isSpread({ method, path }: TransportRequest): boolean {
   return method !== 'GET' && !leasePath.test(path)
 }

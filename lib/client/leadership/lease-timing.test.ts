@@ -8,7 +8,12 @@ function timingWithPause(pauseMs: number): LeaseTiming {
   return new LeaseTiming({ ...clock, gcPauseMs: () => pauseMs })
 }
 
-const lease: Lease = { spec: { leaseDurationSeconds: 15 } }
+const lease: Lease = {
+  apiVersion: 'coordination.k8s.io/v1',
+  kind: 'Lease',
+  metadata: { name: 'test' },
+  spec: { leaseDurationSeconds: 15 },
+}
 
 t.test(
   "a leader's promise to renew allows for a garbage collection, up to the Lease's duration",
