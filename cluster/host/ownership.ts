@@ -93,6 +93,11 @@ export function copyIdOf(files: Files, dir: string): string | undefined {
   return readJson<Home>(files, homePath(dir))?.copyId
 }
 
+/** Whether `other` is a second directory with the cluster of `dir`, so that one of them is a copy. */
+export function isOtherCopy(files: Files, other: string, dir: string): boolean {
+  return holdsSameCluster(files, other, dir) && !isAt(files, identify(files, other), dir)
+}
+
 /**
  * Returns the other directory that owns the pods, cgroups and network which the cluster's files name.
  * Undefined if they belong to this directory, or to none.

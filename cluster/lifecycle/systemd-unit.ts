@@ -65,6 +65,11 @@ WantedBy=${shell.uid === 0 ? 'multi-user' : 'default'}.target
 `
 }
 
+/** The cluster directory that a unit of `systemdUnit` starts. */
+export function directoryOfUnit(unit: string): string | undefined {
+  return /^ConditionPathExists=(.*)\/cluster\.json$/m.exec(unit)?.[1]?.replaceAll('%%', '%')
+}
+
 /** systemd accepts JSON's string escapes (systemd.syntax(7)). */
 function word(text: string): string {
   return /^[\w./=:-]+$/.test(text) ? text : escapeSpecifiers(JSON.stringify(text))

@@ -1,5 +1,13 @@
 /** Commands on a copy, a link or a moved directory act on that directory's own processes and files only. */
-import { existsSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import t from 'tap'
 import { testTimeoutMs } from '../cluster.ts'
 import { checkCommands, checkCopies, copyScripts, observeBystander } from './bystanders.ts'
@@ -86,6 +94,27 @@ void t.test('a link and a renamed directory are the cluster itself', { ...option
   await workspace.mustSkedia(moved, 'down', '--purge')
   t.same(new Set(pids.map(processStateOf)), new Set(['gone']))
   t.same(workspace.listed(), [])
+})
+
+void t.test('a copy does not take the systemd unit of its original', { ...options }, async (t) => {
+  const units = `${workspace.root}/units`
+  const install = (dir: string) => workspace.skedia(dir, 'service', 'install', `--unit-dir=${units}`)
+  const readUnit = () => readFileSync(`${units}/${readdirSync(units).join()}`, 'utf8')
+  await up(original)
+  await workspace.mustSkedia(original, 'down')
+  symlinkSync(original, `${workspace.root}/alias`)
+  t.match(await install(`${workspace.root}/alias`), { code: 0 })
+  t.match(await install(original), { code: 0 }, 'a link is the cluster itself')
+  const unit = readUnit()
+  copyOriginal()
+  const refusal = { stderr: `it starts ${original}, another copy of this cluster, and was left as it is` }
+  t.match(await install(copy), refusal)
+  await up(copy)
+  t.match(await install(copy), refusal, 'also once the copy has run')
+  t.equal(readUnit(), unit)
+  await workspace.mustSkedia(original, 'down', '--purge')
+  t.match(await install(copy), { code: 0 })
+  t.match(readUnit(), `--dir ${copy}\n`)
 })
 
 void t.test(
