@@ -91,9 +91,11 @@ const membership: CallRule = (_, { type, size }) => {
   return { cost: Math.max(size.max, type.kind === 'list' ? 0 : 1) }
 }
 
-const scan: CallRule = (list) => {
+const scan: CallRule = (list, wanted) => {
   if (list.type.kind !== 'list') return { cost: scanning(list) }
-  return { cost: times(list.size.max, 1 + (isText(list.type.element) ? traversal(list.itemSize.max) : 0)) }
+  // In `[].indexOf('a')`, the argument determines the type of the items.
+  const item = list.type.element.kind === 'parameter' ? wanted.type : list.type.element
+  return { cost: times(list.size.max, 1 + (isText(item) ? traversal(list.itemSize.max) : 0)) }
 }
 
 function replacedLengthMax(text: SizeRange, from: SizeRange, to: SizeRange): number {
@@ -133,7 +135,7 @@ function allocation(factor: number, size: SizeRange): CallEstimate {
 
 /** Comparing all pairs. Kubernetes also takes their number for the size of the result. */
 export function estimateSorting(size: SizeRange, key: CelType): CallEstimate {
-  return allocation(mayBeText(key) ? 2.1 : 2, { min: size.min ** 2, max: size.max ** 2 })
+  return allocation(isText(key) || key.kind === 'dyn' ? 2.1 : 2, { min: size.min ** 2, max: size.max ** 2 })
 }
 
 const slicing: CallRule = (list, start, end) => {

@@ -209,6 +209,13 @@ t.test('work that Kubernetes does not charge for is limited too', async (t) => {
   t.ok(meter.spent < 1000)
 })
 
+t.test('a loop cannot go on for ever with the refunds of a negative depth', async (t) => {
+  const text = '[lists.range(2000)].all(l, l.all(a, l.all(b, [[1]].flatten(-14) == [] || true)))'
+  const meter = new CostMeter(10_000)
+  t.throws(() => compile(text, { variables: new Map() }).evaluate(new Map(), meter), new CostError())
+  t.ok(meter.spent < 10_000, 'the work has ended it, and not the cost')
+})
+
 t.test('a pathological regular expression does not block the process', async (t) => {
   const text = `'${'a'.repeat(10_000)}b'.matches('^(a+)+$')`
   t.equal(run(text), 'false')

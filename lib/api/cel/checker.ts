@@ -46,6 +46,16 @@ function closed(type: CelType): CelType {
   return type.kind === 'parameter' ? dyn : type
 }
 
+/**
+ * Whether nothing has determined the type of a list's items, as in `[]` or `dyn(x).distinct()`. Sorting such a
+ * list makes cel-go bind that type to `int`, because the overload for `int` is the first that it tries.
+ */
+function hasUnboundItems(type: CelType | undefined): boolean {
+  return type?.kind === 'list' && type.element.kind === 'parameter'
+}
+
+const unbound: CelType = { kind: 'parameter', name: '_' }
+
 const isNumeric = (type: CelType): boolean => ['int', 'uint', 'double'].includes(type.kind)
 const isOrdered = (type: CelType): boolean =>
   isNumeric(type) || ['bool', 'string', 'bytes', 'timestamp', 'duration'].includes(type.kind)
@@ -362,7 +372,7 @@ class Checker {
       }
       common = next
     }
-    return common ?? { kind: 'parameter', name: '_' }
+    return common ?? unbound
   }
 
   #join(a: CelType, b: CelType): CelType | undefined {
@@ -381,7 +391,8 @@ class Checker {
     )
     // The types of an inexact check may be wrong, so every overload stays possible.
     this.overloads.set(expression, this.#isExact ? fitting : [...fitting, ...overloads])
-    if (result !== undefined) return result
+    if (result !== undefined)
+      return name === 'sort' && this.#isExact && hasUnboundItems(args[0]) ? types.listOf(int) : result
     if (expression.node !== 'method') return this.#noOverload(expression, name, args)
     const [receiver = dyn, ...rest] = args
     const list = rest.map(types.typeName).join(', ')
@@ -429,10 +440,14 @@ class Checker {
         return bool
       case 'filter':
         this.#expectBool(loop.body, scope)
-        return types.listOf(scope(loop.variables[0] ?? '') ?? dyn)
-      case 'sortBy':
-        this.check(loop.body, scope)
-        return range.kind === 'map' ? this.#fail(loop, 'sortBy can only be applied to a list') : range
+        // The condition may bind the type of the items, which this checker does not follow.
+        return types.listOf(closed(scope(loop.variables[0] ?? '') ?? dyn))
+      case 'sortBy': {
+        const key = this.check(loop.body, scope)
+        if (range.kind === 'map') return this.#fail(loop, 'sortBy can only be applied to a list')
+        // A typed key selects one overload, and its result is a list even if the range is untyped.
+        return range.kind === 'dyn' && key.kind !== 'dyn' && this.#isExact ? types.listOf(unbound) : range
+      }
       case 'transformMap':
         return types.mapOf(scope(loop.variables[0] ?? '') ?? dyn, this.check(loop.body, scope))
       case 'transformMapEntry':

@@ -18,7 +18,7 @@ import { applyOperator, checkedDuration, checkedInt, displayValue, sortedBy } fr
 import { type CostMeter, listCost, mapCost, messageCost, operatorCost, operatorWork } from './runtime-cost.ts'
 import { selfComparisonCost } from './library/lists.ts'
 import { Duration } from './time.ts'
-import { type CelType, dyn, isUntyped } from './types.ts'
+import { type CelType, dyn } from './types.ts'
 import { CelList, CelMap, mapKeyOf, Opaque, Optional } from './values.ts'
 import type { CelValue, MapKey } from './values.ts'
 
@@ -431,7 +431,7 @@ export class Evaluator {
     const list = this.run(loop.range, variables)
     if (!(list instanceof CelList)) throw noSuchOverload()
     const keys = this.#transformList(loop, roundsOf(loop, list, variables))
-    this.#meter.charge(isUntyped(this.#typeOf(loop.body)) ? 1 : selfComparisonCost(CelList.of(keys)))
+    this.#meter.charge(this.#typeOf(loop.body).kind === 'dyn' ? 1 : selfComparisonCost(CelList.of(keys)))
     return CelList.of(sortedBy([...list], keys))
   }
 

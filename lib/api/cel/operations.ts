@@ -231,8 +231,9 @@ export function applyOperator(operator: string, left: CelValue, right: CelValue)
 /** `value in container`. */
 export function isIn(value: CelValue, container: CelValue): boolean {
   if (container instanceof CelMap) {
-    if (value instanceof Uint8Array || (container.type !== undefined && typeof value !== 'string'))
-      throw noSuchOverload()
+    if (container.type !== undefined && typeof value !== 'string') throw noSuchOverload()
+    // Go cannot hash bytes, but does not try to in an empty map.
+    if (value instanceof Uint8Array && container.size > 0) throw noSuchOverload()
     const key = mapKeyOf(value)
     return key !== undefined && container.get(key) !== undefined
   }

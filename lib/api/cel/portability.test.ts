@@ -7,6 +7,7 @@ import { type Features, type SupportedVersion, resolveFeatures } from '../featur
 import type { FieldErrors } from '../meta/field-checks.ts'
 import { selectorProblems } from '../resource/device-selector.ts'
 import { compile } from './program.ts'
+import { string } from './types.ts'
 
 const places = {
   rule(rule: string, features: Features): FieldErrors {
@@ -70,6 +71,18 @@ void t.test('a stored expression can call what a new one cannot', async (t) => {
   t.equal(program.evaluate(new Map()), true)
 })
 
+void t.test('a stored expression keeps its result although Kubernetes infers another type', async (t) => {
+  const program = compile("dyn(['b', 'a']).distinct().sort()[0]", {
+    variables: new Map(),
+    resultTypes: [string],
+  })
+  t.equal(program.evaluate(new Map()), 'a')
+  t.match(program.portabilityProblem({ minor: 36 }), {
+    message: /must evaluate to string/,
+    isTolerable: true,
+  })
+})
+
 const tolerated = [
   'dyn(true)',
   "[dyn(1), size('a')].size() == 2",
@@ -78,6 +91,7 @@ const tolerated = [
   'duration(5) > duration(0)',
   "timestamp('2024-01-01T00:00:00z').getFullYear() == 2024",
   '[true][0u]',
+  "matches('(', '.')",
 ]
 
 for (const expression of tolerated)

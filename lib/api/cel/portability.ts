@@ -93,6 +93,7 @@ export function constantIssues(plan: FoldedExpression): readonly Issue[] {
     plan,
     (part) =>
       constantProblem(part, plan) ??
+      matchedTextProblem(part) ??
       timeProblem(part, /z$/) ??
       durationProblem(part) ??
       templateProblem(part, plan.types) ??
@@ -133,6 +134,15 @@ function timeProblem(call: Expression, refused: RegExp): string | undefined {
   const isRefused =
     argument?.node === 'literal' && typeof argument.value === 'string' && refused.test(argument.value)
   return isRefused ? 'invalid timestamp argument' : undefined
+}
+
+/** cel-go validates the first argument of `matches` as a pattern, even in `matches(text, pattern)`. */
+function matchedTextProblem(call: Expression): string | undefined {
+  const argument = call.node === 'call' && call.name === 'matches' ? call.args[0] : undefined
+  const text = argument?.node === 'literal' ? argument.value : undefined
+  return typeof text === 'string' && !succeeds(() => compilePattern(text))
+    ? 'invalid matches argument'
+    : undefined
 }
 
 /** cel-go takes every name whose value is a type for the name of a type. */

@@ -7,11 +7,12 @@
  * Source: k8s.io/apiserver pkg/cel/environment/base.go (libraries), pkg/apis/cel/config.go (limits).
  */
 import type { Features } from '../features.ts'
-import { checkExpression, type MessageTypes } from './checker.ts'
+import { type CheckedExpression, checkExpression, type MessageTypes } from './checker.ts'
 import { foldConstants } from './constants.ts'
 import { estimateCost, type SizeLimits } from './cost-estimate.ts'
 import { CompileError, type Issue } from './errors.ts'
 import { Evaluator, type Variables } from './evaluator.ts'
+import type { Expression } from './expression.ts'
 import { withLegacyCalls } from './legacy-calls.ts'
 import { kubernetesFunctions } from './library/catalog.ts'
 import { parseExpression } from './parser.ts'
@@ -79,6 +80,18 @@ function resultRequirement(wanted: readonly CelType[]): string {
   return wanted.length === 1 ? `must evaluate to ${names}` : `must evaluate to one of ${names}`
 }
 
+/** Adds an issue if the expression is valid, but its type is not allowed. */
+function withResultChecked(
+  checked: CheckedExpression,
+  expression: Expression,
+  { resultTypes }: CompileOptions,
+): CheckedExpression {
+  if (resultTypes === undefined || checked.issues.length > 0) return checked
+  const type = checked.types.get(expression) ?? dyn
+  if (resultTypes.some((wanted) => isAssignable(wanted, type, new Map()))) return checked
+  return { ...checked, issues: [{ message: resultRequirement(resultTypes), position: expression.position }] }
+}
+
 /**
  * Policies see untyped objects, so Kubernetes refuses `object.spec.paused` and wants `object.spec.paused ==
  * true`.
@@ -110,18 +123,17 @@ export function compile(text: string, options: CompileOptions): CelProgram {
   const scope = (name: string): CelType | undefined =>
     options.variables.get(name) ?? (typeNames.has(name) ? { kind: 'type', of: name } : undefined)
   const messageType = options.messageTypes ?? (() => undefined)
-  const exact = checkExpression({ expression, scope, functions, messageType, isExact: true })
-  const checked =
-    exact.issues.length === 0
-      ? exact
-      : checkExpression({ expression, scope, functions, messageType, isExact: false })
+  const check = (isExact: boolean): CheckedExpression =>
+    withResultChecked(
+      checkExpression({ expression, scope, functions, messageType, isExact }),
+      expression,
+      options,
+    )
+  const exact = check(true)
+  const checked = exact.issues.length === 0 ? exact : check(false)
   if (checked.issues.length > 0) throw new CompileError(text, checked.issues)
   const { types } = checked
   const type = types.get(expression) ?? dyn
-  if (options.resultTypes?.some((wanted) => isAssignable(wanted, type, new Map())) === false)
-    throw new CompileError(text, [
-      { message: resultRequirement(options.resultTypes), position: expression.position },
-    ])
   const plan = foldConstants(withLegacyCalls(checked), typeNames)
   const problemOf = (issues: readonly Issue[], isTolerable: boolean): PortabilityProblem | undefined =>
     issues.length === 0

@@ -34,11 +34,17 @@ export class CostMeter {
     return this.#spent
   }
 
-  /** @throws CostError if the limit is exceeded */
+  /**
+   * A negative cost, which only `flatten` has, lowers the total. The total is unsigned in Kubernetes, so below
+   * zero it exceeds every limit. The refund counts as work, or a loop of such calls would never end.
+   * @throws CostError if the limit is exceeded
+   */
   charge(cost: number): void {
     this.#spent += cost
+    if (this.#spent < 0) this.#spent = Infinity
     if (this.#spent > this.limit) throw new CostError()
-    this.#onCost?.(cost)
+    if (cost < 0) this.work(-cost)
+    else this.#onCost?.(cost)
   }
 
   /** Counts uncharged work, in items or characters. @throws CostError if it is far above the limit */

@@ -51,6 +51,18 @@ export const edgeCases: readonly string[] = [
   'self.items.all(x, x.numbers.all(n, n != x.name.size()))',
   "self.item.labels.all(k, v, k.matches('^a+$'))",
   'has(dyn(self.name).a) || has(dyn(null).a)',
+  '[[1]].flatten(-9223372036854775808)',
+  '[[1]].flatten(-5).size() > 0 || true',
+  "[['b'], ['a']].flatten().sort()",
+  "[[1]].flatten() == ['a']",
+  'dyn([2, 1]).sort().sortBy(x, 1).sort()',
+  'dyn([2, 1]).sort().sortBy(x, x).sort()',
+  "dyn(['b', 'a']).reverse().indexOf('a')",
+  "dyn(['b', 'a']).distinct().sortBy(x, x)",
+  "dyn(['b', 'a']).distinct().sort() == ['a']",
+  "dyn(b'a') in {'a': 1}.transformMap(k, v, false, v)",
+  "matches('(', 'a')",
+  "string(quantity('1').sub(-9223372036854775808).asApproximateFloat())",
   // On both sides of the cost limit.
   ...[
     'lists.range(706).sort()',

@@ -89,6 +89,11 @@ const upstreamDefects: readonly (readonly [name: string, error: RegExp, expressi
     /optional|\?/,
   ],
   [
+    'a list of doubles in an optional from a conditional or optMap, whose whole numbers become ints',
+    /^'no such overload/,
+    /optional\.\w+\(self\.ratios\)/,
+  ],
+  [
     'converting an item of an untyped list after a generic function',
     /^'no such overload: \w+\(\w+\)/,
     /dyn\(.*\)\)\.(distinct|reverse|slice|first|last|unwrapOpt)\(|unwrap\(dyn/,

@@ -9,7 +9,7 @@ import type { CallCost, Overload } from '../function-table.ts'
 import { calculate, compareLoosely, isEqual, isIn, isOrderable, sortedBy } from '../operations.ts'
 import { listCost, celSizeOf } from '../runtime-cost.ts'
 import { Duration } from '../time.ts'
-import { type CelType, isUntyped, parseType } from '../types.ts'
+import { type CelType, parseType } from '../types.ts'
 import { CelList, Uint } from '../values.ts'
 import type { CelValue } from '../values.ts'
 import { contentCost, intArgument, listArgument } from './arguments.ts'
@@ -35,12 +35,13 @@ export function selfComparisonCost(list: CelValue | undefined): number {
   return allocationCost + Math.floor(celSizeOf(list) ** 2 * factor)
 }
 
-/** Kubernetes charges for sorting only if it knows the type of the items beforehand. */
+/** Kubernetes charges for sorting only if its checker has chosen one overload, which `dyn` prevents. */
 const sortCost: CallCost = ([list], _, [type]) =>
-  type?.kind === 'list' && !isUntyped(type.element) ? selfComparisonCost(list) : 1
+  type?.kind === 'list' && type.element.kind !== 'dyn' ? selfComparisonCost(list) : 1
 
+/** A negative depth is an error, and has a negative cost. */
 const flattenCost: CallCost = ([list, depth = 1n]) =>
-  allocationCost + (typeof depth === 'bigint' && depth > 0n ? Number(depth) * celSizeOf(list) : 0)
+  allocationCost + (typeof depth === 'bigint' ? Number(depth) * celSizeOf(list) : 0)
 
 function orderableItems(value: CelValue | undefined): readonly CelValue[] {
   const items = [...listArgument(value)]
@@ -101,6 +102,11 @@ function flatten(list: CelList, depth: number): CelValue[] {
   )
 }
 
+const flattenOnce: Pick<Overload, 'run' | 'cost'> = {
+  run: (list) => CelList.of(flatten(listArgument(list), 1)),
+  cost: flattenCost,
+}
+
 function slice(list: CelList, start: bigint, end: bigint): CelList {
   if (start < 0n || end < 0n)
     throw new CelError(`cannot slice(${start}, ${end}), negative indexes not supported`)
@@ -155,12 +161,8 @@ const general: readonly Overload[] = [
     run: (list) => distinct(listArgument(list)),
     cost: ([list]) => selfComparisonCost(list),
   }),
-  memberFunction('flatten', {
-    parameters: 'list(A)',
-    result: 'list(dyn)',
-    run: (list) => CelList.of(flatten(listArgument(list), 1)),
-    cost: flattenCost,
-  }),
+  memberFunction('flatten', { parameters: 'list(list(A))', result: 'list(A)', ...flattenOnce }),
+  memberFunction('flatten', { parameters: 'list(A)', result: 'list(dyn)', ...flattenOnce, isLegacy: true }),
   memberFunction('flatten', {
     parameters: 'list(A), int',
     result: 'list(dyn)',

@@ -90,8 +90,10 @@ function add(a: Amount, b: Amount): Amount {
   return new Amount(sum, exponent, isBig || isOverflow)
 }
 
-function negated({ digits, exponent, isBig }: Amount): Amount {
-  return new Amount(-digits, exponent, isBig)
+/** Kubernetes first tries to add the negated int64, and the negation of the lowest int64 is that number itself. */
+function subtract(a: Amount, { digits, exponent, isBig }: Amount): Amount {
+  const short = add(a, new Amount(BigInt.asIntN(64, -digits), exponent, isBig))
+  return short.isBig ? add(a, new Amount(-digits, exponent, isBig)) : short
 }
 
 function integerOf(amount: Amount): bigint | undefined {
@@ -153,7 +155,7 @@ export const quantityLibrary: readonly Overload[] = [
     memberFunction('sub', {
       parameters: `${quantityType}, ${other}`,
       result: quantityType,
-      run: (a, b) => valueOf(add(amountOf(a), negated(amountOf(b)))),
+      run: (a, b) => valueOf(subtract(amountOf(a), amountOf(b))),
     }),
   ]),
   ...comparisons(quantityType, (a, b) =>
