@@ -127,8 +127,10 @@ t.test('the report of a long history is an excerpt, and counts all of it', async
 
 t.test('the name of a lock is a key, and is not dropped in silence', async (t) => {
   const acquire = (process: number, name: string) => op(process, 'acquire', `"${name}"`)
+  const long = (middle: string) => `${'x'.repeat(200)}${middle}${'x'.repeat(200)}`
   const cases = [
     ['two locks', acquire(0, 'a') + acquire(1, 'b'), 0],
+    ['two locks with long, similar names', acquire(0, long('a')) + acquire(1, long('b')), 0],
     ['two locks, of which one is held twice', acquire(0, 'a') + acquire(1, 'b') + acquire(2, 'a'), 1],
   ] as const
   for (const [name, history, code] of cases)

@@ -136,11 +136,14 @@ export class DependencyGraph {
     return undefined
   }
 
-  /** For a junction, the earliest call among the transactions that it leads to. */
+  /**
+   * For a junction, the earliest call among the transactions that it leads to. A transaction that leads nowhere
+   * counts as never called. Otherwise one early append that timed out would draw every search along its list.
+   */
   #earliestCallsMs(): Float64Array {
     const callsMs = new Float64Array(this.#firstEdges.length)
     this.#transactions.forEach(({ callMs }, vertex) => {
-      callsMs[vertex] = callMs
+      callsMs[vertex] = this.#firstEdges.at(vertex) === none ? Infinity : callMs
     })
     for (let junction = callsMs.length - 1; junction >= this.#transactions.length; junction -= 1) {
       let earliestMs = Infinity

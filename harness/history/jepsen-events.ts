@@ -72,7 +72,9 @@ export class JepsenEvents {
     if (misspelt) throw refuse(misspelt)
     const index = typeof event['index'] === 'number' ? event['index'] : undefined
     if (index !== undefined && index < this.#index)
-      throw refuse('has a lower index than the one before it; sort the events')
+      throw refuse(
+        'has a lower index than the one before it; sort the events, or split the file if a second run begins here',
+      )
     this.#index = index ?? this.#index
     // The dequeues of a drain need times that differ.
     if (f === 'drain') this.#nowMs += 1

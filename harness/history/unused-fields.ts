@@ -6,7 +6,8 @@
 import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import type { JepsenFields, PairedEvents } from './jepsen-events.ts'
 import { readFunctions } from './jepsen-keys.ts'
-import { isAbsent, type ModelOperation, shortText } from './model-operation.ts'
+import { isAbsent, type ModelOperation } from './model-operation.ts'
+import { type ValueKey, valueKey } from './values.ts'
 
 type Operation = ModelOperation<unknown, unknown>
 
@@ -75,10 +76,10 @@ export function findUnusedValue(
   const line = first.line ?? 1
   if (!isNamedLock(first)) return { line, suspicion: valueSuspicions[String(inputOf(first).type)] }
   // If all operations on a key have the same value, it changes nothing.
-  const names = new Map<string, string>()
+  const names = new Map<string, ValueKey>()
   const hasOtherName = (operation: Operation): boolean => {
     const key = String(operation.key ?? '')
-    const name = shortText(inputOf(operation).value)
+    const name = valueKey(inputOf(operation).value)
     if (!names.has(key)) names.set(key, name)
     return names.get(key) !== name
   }

@@ -93,6 +93,20 @@ t.test('a stale read is explained by two transactions, however many lie between 
   })
 })
 
+t.test('an early append that timed out does not make the search for a cycle quadratic', async (t) => {
+  const elements = Array.from({ length: 100_000 }, (_, at) => at + 1)
+  const history = [
+    { ...transaction(0, [['append', 'y', 0]], 0, Infinity), output: undefined },
+    ...elements.map((id) => transaction(id, [['append', 'y', id]])),
+    transaction(100_001, [['r', 'y', elements]]),
+    transaction(100_002, [['append', 'x', 0]]),
+    transaction(100_003, [['r', 'x', null]]),
+  ]
+  const before = process.cpuUsage()
+  t.match(decideLists(history), { reason: /#100003 missed the append to "x" of #100002/ })
+  t.ok(process.cpuUsage(before).user < 10_000_000, 'a quadratic search takes minutes')
+})
+
 t.test('memoryBytes counts the steps of large transactions', async (t) => {
   const steps = (id: number) => Array.from({ length: 100 }, (_, key): ListStep => ['append', key, id])
   const history = Array.from({ length: 500 }, (_, id) => transaction(id, steps(id)))
