@@ -48,7 +48,7 @@ t.test('memory stays bounded in an hour with faults', { timeout }, async (t) => 
     Math.max(...samples.slice(8)) < 1.15 * Math.max(...samples.slice(0, 8)),
     'the last third needs no more',
   )
-  t.ok(Math.max(...samples) < 200)
+  t.ok(Math.max(...samples) < 160, 'the memory of dead processes is freed')
   t.match(session.recording.frames.at(-1), {
     toleratesLosing: 1,
     traffic: { lost: 0 },

@@ -9,10 +9,16 @@ export interface EndHandlers {
   onClose: (reason: string) => void
 }
 
+const noHandlers: Readonly<EndHandlers> = { onMessage: () => {}, onClose: () => {} }
+
 export class SimEnd {
   readonly owner: EventOwner
   readonly host: string
-  handlers: EndHandlers = { onMessage: () => {}, onClose: () => {} }
+  /**
+   * Dropped when this end closes. The peer may keep its own end for long, and through these handlers it would
+   * keep the whole memory of a process that has died.
+   */
+  handlers = noHandlers
   readonly #links: SimLinks
   readonly #stream: StreamEnd
   readonly #trace: (fact: Uint8Array) => void
@@ -105,6 +111,7 @@ export class SimEnd {
     if (!this.#isOpen) return
     this.#isOpen = false
     this.#onClosed(this)
+    this.handlers = noHandlers
     if (other === undefined) return
     this.#links.send({ from: this.host, to: other.#stream, label: 'close', run: () => other.#closed(reason) })
   }
@@ -121,5 +128,6 @@ export class SimEnd {
     this.#isOpen = false
     this.#onClosed(this)
     if (this.owner.isAlive) this.handlers.onClose(reason)
+    this.handlers = noHandlers
   }
 }
