@@ -1,5 +1,5 @@
 /** The faults that the playground offers, with what each can hit. Used in Node and in the page. */
-import type { FaultKind } from '../../lib/faults/fault.ts'
+import type { KindOf } from '../../lib/faults/fault.ts'
 
 interface FaultChoice {
   readonly group: 'Processes and machines' | 'Network' | 'Disks' | 'Clocks' | 'Administration'
@@ -13,6 +13,12 @@ const choice = (group: FaultChoice['group'], takes: string, effect: string): Fau
   takes,
   effect,
 })
+
+/**
+ * The simulation's faults that the page lacks. Its `cut` already holds the messages, as `clog` would. Its
+ * machines are fixed and each has one member, so the membership cannot change.
+ */
+type OmittedKind = 'clog' | 'add-member' | 'remove-member' | 'replace-member' | 'move-member'
 
 export const faultChoices = {
   kill: choice('Processes and machines', 'macsn', 'The process dies at once, as after SIGKILL.'),
@@ -56,7 +62,8 @@ export const faultChoices = {
     'm',
     'The leader hands over to this member, or to another if this one leads.',
   ),
-} satisfies Partial<Record<FaultKind, FaultChoice>>
+  defragment: choice('Administration', 'm', 'The member rewrites its data, and keeps serving meanwhile.'),
+} satisfies Record<Exclude<KindOf<'simulation'>, OmittedKind> | 'power-off', FaultChoice>
 
 export type OfferedKind = keyof typeof faultChoices
 

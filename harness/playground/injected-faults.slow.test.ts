@@ -62,6 +62,7 @@ const cases: Record<OfferedKind, Case> = {
   },
   'late-timers': { fields: { delayMs: 30 }, harm: ({ differsFrom }) => differsFrom({ delayMs: 0 }) },
   'transfer-leadership': { harm: hasNewLeader },
+  defragment: { harm: ({ log }) => /reclaimed disk space/.test(log) },
 }
 
 async function inject(kind: OfferedKind, fields: object | undefined) {

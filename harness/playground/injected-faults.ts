@@ -22,6 +22,9 @@ interface Begun {
   end(): Promise<unknown> | void
 }
 
+/** An operation that is carried out once, and cannot be ended. */
+const finished: Omit<Begun, 'label'> = { isActive: () => false, end: () => {} }
+
 export class InjectedFaults {
   readonly #world: SimWorld
   readonly #cluster: () => MemoryCluster
@@ -96,7 +99,13 @@ export class InjectedFaults {
         return this.#addToList({ kind: 'power-off', target })
       case 'transfer-leadership':
         await this.#transferLeadership(target)
-        return { isActive: () => false, end: () => {} }
+        return finished
+      case 'defragment': {
+        const { member } = this.#cluster().inspect(target)
+        // The member logs the result.
+        member?.inspect.service.compaction.defragment(() => {})
+        return member && finished
+      }
       default: {
         if (isAppliedBy('simulated-pods', fault) || isAppliedBy('fault-port', fault))
           return this.#addToList(fault)

@@ -159,7 +159,8 @@ t.test('a visitor steps, goes back, applies YAML and shares the run', { timeout 
       `Scaled Deployment web to 5[^]*the same events, with the trace hash ${hash}\n ✓ Linearizable`,
     ),
   })
-  await open(link.slice(url.length))
+  // As when the link is pasted into the tab that already shows the page.
+  await page.goto(link)
   await sees('#notice', `Every event was the same: the trace hash is ${hash}`)
 })
 

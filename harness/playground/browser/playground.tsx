@@ -1,6 +1,6 @@
 /** The root component: the dashboard on a simulated cluster, with the playground's additions. */
 import type { VNode } from 'preact'
-import { useMemo, useRef, useState } from 'preact/hooks'
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { ClusterPanels } from '../../../cluster/dashboard/browser/app.tsx'
 import { type Additions, type DashboardHost, HostContext } from '../../../cluster/dashboard/browser/host.ts'
 import { StatusBadge } from '../../../cluster/dashboard/browser/parts.tsx'
@@ -29,6 +29,16 @@ export function Playground(): VNode {
     tell(undefined)
     setOpening({ origin, number: opening.number + 1 })
   }
+  // A browser does not load the page again for a link that differs only after the `#`.
+  useEffect(() => {
+    const openLink = (): void => {
+      const linked = openingOfLink()
+      tell(linked.notice)
+      setOpening(({ number }) => ({ ...linked, number: number + 1 }))
+    }
+    addEventListener('hashchange', openLink)
+    return () => removeEventListener('hashchange', openLink)
+  }, [])
   return (
     <>
       <SimulatedRun key={opening.number} origin={opening.origin} tell={tell} restart={restart} />

@@ -65,7 +65,7 @@ function healthy({ frame, members, majority }: Situation): QuorumStep {
     fact: leader
       ? `${leader} is the leader of ${members} members. A test client keeps writing, and has had ${counted(traffic.acknowledged, 'write')} acknowledged.`
       : undefined,
-    explanation: `Each circle is a member of the store, on a machine of its own, with a copy of everything in the cluster. The leader acknowledges a write only when ${majority} of the ${members} have it on disk. Such a majority is called a quorum.`,
+    explanation: `Each circle is a member of the store, with a copy of everything in the cluster. Each has a machine of its own: m1 runs on n1, m2 on n2, and so on. The leader acknowledges a write only when ${majority} of the ${members} have it on disk. Such a majority is called a quorum.`,
     source: 'raft/roles/leader.ts',
     button: `Power off the machine of ${leader}`,
     powersOff: leader ? [leader] : [],
