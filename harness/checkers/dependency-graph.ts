@@ -137,8 +137,9 @@ export class DependencyGraph {
   }
 
   /**
-   * For a junction, the earliest call among the transactions that it leads to. A transaction that leads nowhere
-   * counts as never called. Otherwise one early append that timed out would draw every search along its list.
+   * For a junction, the earliest call among the transactions that it leads to. A transaction that leads
+   * nowhere counts as never called. Otherwise one early append that timed out would draw every search along
+   * its whole list.
    */
   #earliestCallsMs(): Float64Array {
     const callsMs = new Float64Array(this.#firstEdges.length)

@@ -47,8 +47,8 @@ function closed(type: CelType): CelType {
 }
 
 /**
- * Whether nothing has determined the type of a list's items, as in `[]` or `dyn(x).distinct()`. Sorting such a
- * list makes cel-go bind that type to `int`, because the overload for `int` is the first that it tries.
+ * Whether nothing has determined the type of a list's items, as in `[]` or `dyn(x).distinct()`. Sorting such
+ * a list makes cel-go bind that type to `int`, because the overload for `int` is the first that it tries.
  */
 function hasUnboundItems(type: CelType | undefined): boolean {
   return type?.kind === 'list' && type.element.kind === 'parameter'

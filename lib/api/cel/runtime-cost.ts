@@ -35,8 +35,8 @@ export class CostMeter {
   }
 
   /**
-   * A negative cost, which only `flatten` has, lowers the total. The total is unsigned in Kubernetes, so below
-   * zero it exceeds every limit. The refund counts as work, or a loop of such calls would never end.
+   * A negative cost, which only `flatten` has, lowers the total. The total is unsigned in Kubernetes, so
+   * below zero it exceeds every limit. The refund counts as work, or a loop of such calls would never end.
    * @throws CostError if the limit is exceeded
    */
   charge(cost: number): void {

@@ -90,7 +90,7 @@ function add(a: Amount, b: Amount): Amount {
   return new Amount(sum, exponent, isBig || isOverflow)
 }
 
-/** Kubernetes first tries to add the negated int64, and the negation of the lowest int64 is that number itself. */
+/** Kubernetes first tries to add the negated int64, and negating the lowest int64 does not change it. */
 function subtract(a: Amount, { digits, exponent, isBig }: Amount): Amount {
   const short = add(a, new Amount(BigInt.asIntN(64, -digits), exponent, isBig))
   return short.isBig ? add(a, new Amount(-digits, exponent, isBig)) : short
