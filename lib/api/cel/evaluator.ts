@@ -130,7 +130,11 @@ export class Evaluator {
       case 'select':
         return this.#select(expression, () => expression.field, variables)
       case 'index':
-        return this.#select(expression, () => this.#resolve(expression.index, variables), variables)
+        return this.#select(
+          expression,
+          (container) => this.#index(expression, container, variables),
+          variables,
+        )
       case 'has':
         return this.#has(this.#resolve(expression.operand, variables), expression.field)
       case 'conditional': {
@@ -161,22 +165,38 @@ export class Evaluator {
   }
 
   /** An optional selection that finds nothing is free. */
-  #select(expression: NodeOf<'select' | 'index'>, key: () => CelValue, variables: Variables): CelValue {
+  #select(
+    expression: NodeOf<'select' | 'index'>,
+    key: (container: CelValue) => CelValue,
+    variables: Variables,
+  ): CelValue {
     const operand = this.#resolve(expression.operand, variables)
     const container = operand instanceof Optional ? operand.value : operand
     if (container === undefined) return operand
     if (expression.isOptional || operand instanceof Optional) {
-      const found = lookUp(container, key())
+      const found = lookUp(container, key(container))
       if (found !== undefined) this.#meter.charge(1)
       return new Optional(found)
     }
     this.#meter.charge(1)
-    const wanted = key()
+    const wanted = key(container)
     const found = lookUp(container, wanted)
     if (found !== undefined) return found
     throw new CelError(
       `${container instanceof CelList ? 'index out of bounds' : 'no such key'}: ${keyText(wanted)}`,
     )
+  }
+
+  /**
+   * A list that has a schema takes only an int, while other lists take any whole number. An index that is
+   * declared as another number is Skedia's own, and keeps working.
+   */
+  #index({ index }: NodeOf<'index'>, container: CelValue, variables: Variables): CelValue {
+    const value = this.#resolve(index, variables)
+    const hasSchema = container instanceof CelList && container.type !== undefined
+    if (hasSchema && typeof value !== 'bigint' && this.#typeOf(index).kind === 'dyn')
+      throw new CelError(`unsupported index: ${displayValue(value)}`)
+    return value
   }
 
   #has(operand: CelValue, field: string): boolean {

@@ -62,6 +62,9 @@ export const edgeCases: readonly string[] = [
   "dyn(['b', 'a']).distinct().sort() == ['a']",
   "dyn(b'a') in {'a': 1}.transformMap(k, v, false, v)",
   "matches('(', 'a')",
+  'self.numbers[dyn(0.0)]',
+  'self.numbers[dyn(0u)]',
+  '[2, 1][dyn(0.0)]',
   "string(quantity('1').sub(-9223372036854775808).asApproximateFloat())",
   // On both sides of the cost limit.
   ...[
