@@ -18,6 +18,11 @@ const delayMs = 400
 const exitReportMs = 1_500
 /** Requests whose failures are less far apart belong to one episode. */
 const episodeGapMs = 1_500
+/** A program that handles SIGTERM may well need this long to exit. */
+const shutdownMs = 5_000
+
+const signalRemedy =
+  'A shell that is process 1 passes no signal on: start the program with exec. Otherwise handle the signal in the program.'
 
 interface Evidence extends StepResult {
   readonly record: StepsRecord
@@ -34,6 +39,7 @@ const rules: readonly ((evidence: Evidence) => StepCause | undefined)[] = [
   dataWithoutClaim,
   failedHook,
   killedContainer,
+  lingeringPod,
   missingHandover,
   noReadyEndpoint,
   requestsAfterSignal,
@@ -147,7 +153,6 @@ function killedContainer({ stopped, take }: Evidence): StepCause | undefined {
       evidence: `The preStop hook of ${namesOf(slow)} used up the grace period of ${describeDuration(slow[0].graceMs)}.`,
       remedy: 'Shorten the hook, or raise terminationGracePeriodSeconds.',
     }
-  const isKilled = ({ killedMs }: ContainerStop): boolean => killedMs !== undefined
   const pods = stopped.filter(({ containers }) => containers.some(isKilled))
   const killed = pods.flatMap(({ containers }) => containers.filter(isKilled))
   if (pods[0] === undefined) return undefined
@@ -160,9 +165,27 @@ function killedContainer({ stopped, take }: Evidence): StepCause | undefined {
   return {
     name: 'sigterm-ignored',
     evidence: `In ${namesOf(pods)}, ${listed(killed.map(({ name }) => name))} did not exit after ${killed[0]?.signal ?? 'SIGTERM'}, and got SIGKILL at the end of the grace period of ${describeDuration(pods[0].graceMs)}${harm}.`,
-    remedy:
-      'A shell that is process 1 passes no signal on: start the program with exec. Otherwise handle the signal in the program.',
+    remedy: signalRemedy,
   }
+}
+
+/** A `stepTime` below the grace period ends the step before the SIGKILL that `killedContainer` looks for. */
+function lingeringPod({ step, stopped }: Evidence): StepCause | undefined {
+  if (step.stuck === undefined) return undefined
+  if (stopped.some(({ containers }) => containers.some(isKilled))) return undefined
+  const stuckMs = step.startMs + step.tookMs
+  for (const { name, containers, goneMs = Infinity } of stopped) {
+    const running = containers.filter(({ exitMs = goneMs }) => exitMs > stuckMs)
+    // A container without a signal is still in its preStop hook, and may be the only one that keeps the pod.
+    const waitedMs = stuckMs - Math.max(...running.map(({ signalMs = Infinity }) => signalMs))
+    if (running[0] === undefined || waitedMs < shutdownMs) continue
+    return {
+      name: 'sigterm-ignored',
+      evidence: `${name} was still running ${describeDuration(waitedMs)} after ${running[0].signal ?? 'SIGTERM'}, when the step's time was up.`,
+      remedy: signalRemedy,
+    }
+  }
+  return undefined
 }
 
 function missingHandover({ stopped, result, record, take }: Evidence): StepCause | undefined {
@@ -305,6 +328,10 @@ function cutConnections({ stopped, take }: Evidence): StepCause | undefined {
     remedy:
       'After SIGTERM, answer with "Connection: close" for a moment, and finish the open requests before exiting.',
   }
+}
+
+function isKilled({ killedMs }: ContainerStop): boolean {
+  return killedMs !== undefined
 }
 
 function isKept({ client }: CallAttempt): boolean {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { PodLife } from '../../../lib/trace/step-chart.ts'
+import type { ContainerStop, PodLife } from '../../../lib/trace/step-chart.ts'
 import type { CallAttempt } from '../application-record.ts'
 import { verdictOf } from '../verdict.ts'
 import { causesOf } from './step-causes.ts'
@@ -172,4 +172,34 @@ t.test('a cause is named only if the failures fall where it says', async (t) => 
   t.same(named([10_100, 11_000]), ['requests-after-sigterm'])
   t.same(named([22_000, 25_000]), ['ready-too-early'])
   t.same(named([40_000, 41_000]), [])
+})
+
+t.test('a step whose time is up before the SIGKILL names the pod that ignores SIGTERM', async (t) => {
+  const causesWith = (...containers: ContainerStop[]): readonly string[] => {
+    const pod: PodLife = {
+      name: 'old',
+      createdMs: 0,
+      deletedMs: 3_000,
+      hasReadinessProbe: true,
+      hasClaim: false,
+      hasPreStop: true,
+      graceMs: 30_000,
+      ready: [],
+      endpoints: [],
+      primary: [],
+      containers,
+    }
+    const record = recordOf({ stuck: 'old is terminating', tookMs: 20_000 }, { pods: [pod] })
+    return stepResultsOf(record, requests(), []).flatMap((result) =>
+      causesOf(result, record).map(({ name, evidence }) => `${name}: ${evidence}`),
+    )
+  }
+  const deaf = { name: 'db', signalMs: 8_000 }
+  t.same(causesWith(deaf), [
+    "sigterm-ignored: old was still running 15 s after SIGTERM, when the step's time was up.",
+  ])
+  t.same(causesWith({ ...deaf, exitMs: 9_000 }), [], 'not if it has exited')
+  t.same(causesWith({ ...deaf, signalMs: 21_000 }), [], 'not if the signal has only just come')
+  t.same(causesWith(deaf, { name: 'sidecar' }), [], 'not while a preStop hook runs')
+  t.match(causesWith({ ...deaf, killedMs: 22_000 }), { length: 1, 0: /got SIGKILL/ }, 'once after a SIGKILL')
 })
