@@ -84,7 +84,7 @@ async function collect(context: ReconcileContext): Promise<void> {
   throwIfFailed(refusal)
 }
 
-/** The monotonic time since which each node has been missing, by name. */
+/** When each node was first found missing, in monotonic time, by name. */
 const noMissingNodes = (): Map<string, number> => new Map()
 
 /** Finds the pods' nodes that have been missing for the quarantine period. */

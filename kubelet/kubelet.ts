@@ -313,8 +313,8 @@ class RunningKubelet implements Kubelet {
     const isNew = old?.metadata.uid !== node.metadata.uid
     if (isNew) this.#drivers?.republish()
     const before = (isNew ? undefined : old)?.metadata.annotations?.[devicesAnnotation]
-    const now = node?.metadata.annotations?.[devicesAnnotation]
-    if (!this.#context.isSimulated || before === now) return
+    const after = node?.metadata.annotations?.[devicesAnnotation]
+    if (!this.#context.isSimulated || before === after) return
     this.#tasks.run('simulated devices', async (signal) => {
       for (; ; await sleep(this.#parts.platform.clock, filesPeriodMs, signal)) {
         try {

@@ -276,8 +276,9 @@ class Interaction {
   /** `cut 1>2` cuts one direction of a link; `cut 3` isolates a member. */
   #cut(words: Words): void {
     for (const word of words) {
-      if (word.includes('>')) this.cluster.cuts.add(word)
-      else {
+      if (word.includes('>')) {
+        this.cluster.cuts.add(word)
+      } else {
         for (const id of this.cluster.members.keys())
           this.cluster.cuts.add(`${word}>${id}`).add(`${id}>${word}`)
       }

@@ -168,6 +168,7 @@ export class RawNode {
       reads: {
         waiting: [],
         forwarded: undefined,
+        // 32 random bits, followed by 20 bits for counting. The result is still a safe integer.
         lastRequestId: random.fork('read-index').int(0x1_0000_0000) * 0x10_0000,
       },
       outbox: emptyOutbox(),
@@ -195,8 +196,15 @@ export class RawNode {
     this.#observe(nowMs)
     const state = this.#state
     if (message.type === 'vote' || message.type === 'vote-response') learnCommit(state, message)
-    if (message.term < state.term) this.#stepOlderTerm(message)
-    else if (message.term === state.term || this.#enterTerm(message)) this.#stepCurrentTerm(message)
+    if (message.term < state.term) {
+      this.#stepOlderTerm(message)
+      return
+    }
+    if (message.term > state.term) {
+      const isAccepted = this.#enterTerm(message)
+      if (!isAccepted) return
+    }
+    this.#stepCurrentTerm(message)
   }
 
   /** Advances time. Call at `nextTickMs`, or more often. */
@@ -222,13 +230,13 @@ export class RawNode {
    */
   nextTickMs(): number {
     const { nowMs, timing, reads } = this.#state
-    const overdueMs = reads.forwarded
+    const overdueAtMs = reads.forwarded
       ? nowMs
       : Math.max(nowMs, quietUntilMs(this.#state) + timing.heartbeatMs)
-    return Math.min(overdueMs + timing.heartbeatMs / 2, this.nextDeadlineMs())
+    return Math.min(overdueAtMs + timing.heartbeatMs / 2, this.nextDeadlineMs())
   }
 
-  /** Sets the time and this machine's slowdown. Call before the methods that take no time. */
+  /** Sets the time and this machine's slowdown. Call it before any method without a `nowMs` parameter. */
   observe(nowMs: number, slowdown: number): void {
     this.#state.timing.local = slowdown
     this.#observe(nowMs)
@@ -325,7 +333,10 @@ export class RawNode {
     if (state.role.kind === 'follower') state.role.deadlineMs = state.nowMs + state.random.float() * spreadMs
   }
 
-  /** Forgets the leader and never campaigns again. The driver must deliver no further message. */
+  /**
+   * Call when this member's history has forked from the cluster's. The member forgets the leader and never
+   * campaigns again. The driver must deliver no further message.
+   */
   halt(): void {
     const state = this.#state
     state.isHalted = true
@@ -447,8 +458,8 @@ export class RawNode {
     const state = this.#state
     const pauseMs = 2 * state.timing.heartbeatMs
     const gapMs = nowMs - Math.max(state.nowMs, quietUntilMs(state))
-    const isInTime = state.role.kind !== 'leader' && state.nowMs < state.graceUntilMs
-    if (gapMs > pauseMs && !isInTime) state.graceUntilMs = nowMs + pauseMs
+    const isNonLeaderInGrace = state.role.kind !== 'leader' && state.nowMs < state.graceUntilMs
+    if (gapMs > pauseMs && !isNonLeaderInGrace) state.graceUntilMs = nowMs + pauseMs
     state.nowMs = Math.max(state.nowMs, nowMs)
   }
 

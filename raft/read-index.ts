@@ -86,8 +86,9 @@ export function concludeRound(state: RaftState, leader: LeaderRole): void {
 function respond(state: RaftState, requests: readonly ReadRequest[], index: LogIndex): void {
   const contexts: number[] = []
   for (const request of requests) {
-    if (request.kind === 'own') contexts.push(request.context)
-    else {
+    if (request.kind === 'own') {
+      contexts.push(request.context)
+    } else {
       const { from: to, requestId } = request
       // The peer cannot serve the read until it has applied this index.
       if (state.role.kind === 'leader') state.role.pacing.expedite(to, index)

@@ -12,7 +12,8 @@
  *                     ├─ no node ─────────────────▶ failed: forget and requeue
  *                     └─ no response ─────────────▶ get again; the pod stays assumed
  *
- * A request that was lost with its apiserver is sent once more, to spare the pod the queue's backoff.
+ * If a bind fails with a network error and the pod is still unbound, it is retried once without delay, to
+ * avoid the queue's backoff.
  *
  * The apiserver rejects a second binding. If the first request arrives after the get, one of the two binds
  * fails with a Conflict, so a pod is never bound twice.
@@ -78,13 +79,13 @@ async function bind(
     return { kind: 'bound' }
   } catch (error) {
     signal.throwIfAborted()
-    const outcome = await findOut(binding, asError(error), signal)
+    const outcome = await readBindOutcome(binding, asError(error), signal)
     const wasLost = outcome.kind === 'failed' && !binder && error instanceof NetworkError
     return wasLost && !isRepeated ? await bind(binding, signal, true) : outcome
   }
 }
 
-async function findOut(
+async function readBindOutcome(
   binding: BindingAttempt,
   bindError: Error,
   signal: AbortSignal,

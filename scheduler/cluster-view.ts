@@ -79,7 +79,7 @@ export function watchCluster(
         ...options,
         listers,
         findPod: (namespace, name) => sources.pods.get(namespace, name),
-        updateCaches: (ending) => informers.current(ending),
+        updateCaches: (ending) => informers.waitUntilCurrent(ending),
       })
       const detach = feedCore(core, sources)
       try {

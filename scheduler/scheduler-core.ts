@@ -310,9 +310,11 @@ export class SchedulerCore {
     }
     this.#unreserve(state, pod)
     const nominatedNodeName = this.#announcesNode(state) ? '' : undefined
-    if (outcome.kind === 'failed') this.#park(queued, { ...bindFailure(outcome.error), nominatedNodeName })
-    else if (outcome.kind === 'rejected') this.#park(queued, rejectionFailure(outcome.rejection))
-    else {
+    if (outcome.kind === 'failed') {
+      this.#park(queued, { ...bindFailure(outcome.error), nominatedNodeName })
+    } else if (outcome.kind === 'rejected') {
+      this.#park(queued, rejectionFailure(outcome.rejection))
+    } else {
       this.#options.platform.log.info(`pod ${pod.key} was not bound to ${nodeName}: it is ${outcome.kind}`)
       this.queue.done(pod.uid)
     }

@@ -81,12 +81,12 @@ export async function startScheduler(
     identity,
     settings: hasOutsideWriter ? { ...timings, takesOverEarly: false } : timings,
     isAlone: !isEnabled,
-    obstacle: () => informers()?.stall(undefined, 'broken'),
+    obstacle: () => informers()?.describeStall(undefined, 'broken'),
     serve,
   })
   return {
     isLeading: election.isLeading,
-    stall: () => election.stall() ?? informers()?.stall(),
+    stall: () => election.stall() ?? informers()?.describeStall(),
     close: election.close,
   }
 }

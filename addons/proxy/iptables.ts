@@ -105,7 +105,9 @@ class InputBuilder {
       if (clusterCidr !== '')
         this.#nat.unshift(`-A ${chain} ! -s ${clusterCidr} ${to(clusterIp)} -j KUBE-MARK-MASQ`)
       this.#services.push(`-A KUBE-SERVICES ${to(clusterIp)} -j ${chain}`)
-    } else this.#checks.push(`-A KUBE-PROXY-CHECK ${to(clusterIp)} ${verdict(service)}`)
+    } else {
+      this.#checks.push(`-A KUBE-PROXY-CHECK ${to(clusterIp)} ${verdict(service)}`)
+    }
     if (externalIps.length === 0 && nodePort === undefined) return
     const external = this.#external(service)
     const hasNoEndpoints = service.external.length === 0

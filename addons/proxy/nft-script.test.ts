@@ -43,14 +43,21 @@ class NftModel {
     if (kind === 'table') {
       this.chains = new Map()
       this.elements = new Map()
-    } else if (`${verb} ${kind}` === 'add chain') this.chains.set(name, this.chains.get(name) ?? [])
-    else if (`${verb} ${kind}` === 'flush chain') this.chains.get(name)?.splice(0)
-    else if (`${verb} ${kind}` === 'delete chain') this.chains.delete(name)
-    else if (`${verb} ${kind}` === 'add rule') this.chains.get(name)?.push(rest)
-    else if (verb === 'delete' && kind === 'set') this.elements.delete(name)
-    else if (verb === 'add' && (kind === 'set' || kind === 'map'))
+    } else if (`${verb} ${kind}` === 'add chain') {
+      this.chains.set(name, this.chains.get(name) ?? [])
+    } else if (`${verb} ${kind}` === 'flush chain') {
+      this.chains.get(name)?.splice(0)
+    } else if (`${verb} ${kind}` === 'delete chain') {
+      this.chains.delete(name)
+    } else if (`${verb} ${kind}` === 'add rule') {
+      this.chains.get(name)?.push(rest)
+    } else if (verb === 'delete' && kind === 'set') {
+      this.elements.delete(name)
+    } else if (verb === 'add' && (kind === 'set' || kind === 'map')) {
       this.elements.set(name, this.elements.get(name) ?? new Set())
-    else this.#changeElements(verb, name, rest)
+    } else {
+      this.#changeElements(verb, name, rest)
+    }
   }
 
   #changeElements(verb: string, name: string, rest: string): void {

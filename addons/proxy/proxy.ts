@@ -253,9 +253,9 @@ class ProxyWorker implements Proxy {
     let facts = ''
     const nodeChanged = (node: Node) => {
       // Ignore heartbeats: only the zone and the pod CIDRs matter.
-      const now = `${zoneLabelOf(node)} ${node.spec.podCIDRs ?? node.spec.podCIDR}`
-      if (now !== facts) touch()
-      facts = now
+      const currentFacts = `${zoneLabelOf(node)} ${node.spec.podCIDRs ?? node.spec.podCIDR}`
+      if (currentFacts !== facts) touch()
+      facts = currentFacts
     }
     sources.node.onChange({ add: nodeChanged, update: (_previous, next) => nodeChanged(next) })
     this.#tasks.run('proxy', async (signal) => {

@@ -130,7 +130,9 @@ void t.test('lists match the model at the cache revision, in key order', async (
         if (remove) {
           store.remove(key)
           model.delete(key)
-        } else model.set(key, store.put(key, pod(name, 'red')))
+        } else {
+          model.set(key, store.put(key, pod(name, 'red')))
+        }
         await settle()
       }
       for (const scope of ['', 'x/', 'y/', 'x-1/']) {

@@ -294,8 +294,11 @@ async function withPorts(
       const field = `spec.ports[${index}].nodePort`
       await takePort(allocators, ledger, { held, item: portItem(port, nodePort), nodePort, field })
       ports.push(port)
-    } else if (wantsPorts(spec)) ports.push(await allocateRandomPort(allocators, ledger, port, ports))
-    else ports.push(port)
+    } else if (wantsPorts(spec)) {
+      ports.push(await allocateRandomPort(allocators, ledger, port, ports))
+    } else {
+      ports.push(port)
+    }
   }
   if (!wantsPorts(spec) && spec.type !== 'LoadBalancer') {
     const plain = ports.map(({ nodePort: _nodePort, ...rest }) => rest)

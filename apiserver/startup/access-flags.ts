@@ -273,7 +273,9 @@ async function readAuthorization(files: Files, flags: AccessFlags): Promise<read
         authorizedTtlMs: flags.authorizationWebhookCacheAuthorizedTtl,
         unauthorizedTtlMs: flags.authorizationWebhookCacheUnauthorizedTtl,
       })
-    } else authorizers.push({ type })
+    } else {
+      authorizers.push({ type })
+    }
   }
   return authorizers
 }
@@ -290,7 +292,9 @@ async function readAuthorizers(files: Files, path: string): Promise<readonly Aut
     if (authorizer.type === 'Webhook') {
       const { kubeconfigFile, ...rules } = authorizer
       authorizers.push({ ...(await readWebhook(files, flag, kubeconfigFile, rules.version)), ...rules })
-    } else authorizers.push(authorizer)
+    } else {
+      authorizers.push(authorizer)
+    }
   }
   return authorizers
 }

@@ -18,15 +18,17 @@ export function checkAccountKeyFlags(command: Command): void {
   const names = '--service-account-key-file and --service-account-signing-key-file'
   if (flags.serviceAccountSigningEndpoint === undefined) {
     if (keys.length < 2) command.error(`${names} are required, or else --service-account-signing-endpoint`)
-  } else if (keys.length > 0) command.error(`--service-account-signing-endpoint excludes ${names}`)
-  else if (!flags.serviceAccountSigningEndpoint.startsWith('/'))
+  } else if (keys.length > 0) {
+    command.error(`--service-account-signing-endpoint excludes ${names}`)
+  } else if (!flags.serviceAccountSigningEndpoint.startsWith('/')) {
     command.error(
       '--service-account-signing-endpoint must be an absolute path; abstract sockets are not supported',
     )
-  else if (!featuresOfFlags(command.opts()).gates.ExternalServiceAccountTokenSigner)
+  } else if (!featuresOfFlags(command.opts()).gates.ExternalServiceAccountTokenSigner) {
     command.error(
       '--service-account-signing-endpoint needs the feature gate ExternalServiceAccountTokenSigner',
     )
+  }
 }
 
 /** @throws Error if a file cannot be read */

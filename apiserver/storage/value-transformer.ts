@@ -56,8 +56,9 @@ export function createTransformer(platform: KmsPlatform, rules: readonly Encrypt
       const plugin = new Kms(platform, key)
       plugins.push(plugin)
       ciphers.set(key, prefixed(`k8s:enc:kms:v2:${key.name}:`, plugin))
-    } else if (key.provider !== 'identity')
+    } else if (key.provider !== 'identity') {
       ciphers.set(key, prefixed(`k8s:enc:${key.provider}:v1:${key.name}:`, localCipher(platform.crypto, key)))
+    }
   }
   const resources = storedResources()
   const ciphersFor = (storageKey: string): readonly Cipher[] => {

@@ -53,7 +53,9 @@ async function runDown(shell: Shell, flags: DownFlags): Promise<number> {
     const targets = allClusters(shell, files)
     if (targets.length === 0 && !hadUnused && !flags.json) shell.stdout.write('no clusters\n')
     await stopEach(targets, stop)
-  } else if (!hadUnused) await stop(openSelectedCluster(shell, flags).found)
+  } else if (!hadUnused) {
+    await stop(openSelectedCluster(shell, flags).found)
+  }
   return exitCodes.ok
 }
 

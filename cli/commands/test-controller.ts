@@ -208,7 +208,9 @@ async function run(shell: Shell, program: readonly string[], flags: Flags): Prom
       report: path ?? null,
     }
     shell.stdout.write(`${JSON.stringify({ v: 1, type: 'test-controller', ...fields })}\n`)
-  } else shell.stdout.write(closingText(report, path))
+  } else {
+    shell.stdout.write(closingText(report, path))
+  }
   return { held: exitCodes.ok, violated: exitCodes.failed, unknown: exitCodes.unknown }[report.result]
 }
 

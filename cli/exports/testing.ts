@@ -92,12 +92,14 @@ export interface FaultsOptions {
 /** Schedules of faults. A failing one shrinks to the faults that matter. @throws RangeError */
 export function faults(options: FaultsOptions = {}): fc.Arbitrary<Schedule> {
   const { from, targets, kinds, timeMs = 30_000, countMax = 4 } = options
-  if (from) warnOfUnknownOptions('faults({ from })', options, ['from'])
-  else if (targets) {
+  if (from) {
+    warnOfUnknownOptions('faults({ from })', options, ['from'])
+  } else if (targets) {
     warnOfUnknownOptions('faults({ targets })', options, ['targets', 'kinds', 'timeMs', 'countMax'])
     return targetedSchedules({ targets, kinds, timeMs, countMax })
-  } else
+  } else {
     warnOfUnknownOptions('faults', options, ['kinds', 'members', 'timeMs', 'countMax', 'from', 'targets'])
+  }
   const remember = (schedule: Schedule): Schedule => {
     for (const fault of schedule) generated.add(fault)
     return schedule

@@ -70,7 +70,9 @@ async function reportingPods<T>(
 ): Promise<T> {
   let isDone = false
   const report = async (): Promise<void> => {
-    for (await cluster.sleep(podReportMs); !isDone; await cluster.sleep(podReportMs)) {
+    for (;;) {
+      await cluster.sleep(podReportMs)
+      if (isDone) return
       const { items } = await cluster.client.resource(pods, namespace).list()
       const waiting = items.find((pod) => isPodActive(pod) && !isPodReady(pod))
       if (waiting && !isDone)

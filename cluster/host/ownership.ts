@@ -52,7 +52,7 @@ export interface RecordedChild extends RecordedProcess {
 /** Another directory that owns processes or nodes which this directory's files refer to. */
 export interface OtherOwner {
   readonly dir: string
-  /** Its running processes, as far as they are known. */
+  /** The other directory's running processes, as far as they are known. */
   readonly pids: readonly number[]
 }
 

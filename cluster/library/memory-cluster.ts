@@ -366,7 +366,9 @@ export class MemoryCluster {
       if (isExpected?.(error, name)) {
         this.#world.log(name, 'error', what)
         this.crash(name)
-      } else this.#world.violate(what)
+      } else {
+        this.#world.violate(what)
+      }
     }
     const process = this.#world.startProcess({ name, onCrash: isExpected && onCrash })
     this.#processes.set(name, process)

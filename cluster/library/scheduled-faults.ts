@@ -91,6 +91,7 @@ export function requireRunnableFault(
   if (hitsWholeTarget(fault)) {
     if (runtime !== 'runc' && needsRealPods(kind))
       throw new UnsupportedFault("a cluster without runtime: 'runc'", fault)
-  } else if (isolation !== 'process' || !isAppliedBy('fault-port', fault) || target.kind !== 'process')
+  } else if (isolation !== 'process' || !isAppliedBy('fault-port', fault) || target.kind !== 'process') {
     throw new UnsupportedFault('this cluster', fault)
+  }
 }

@@ -119,8 +119,9 @@ async function settleLocalOperations(managed: ManagedCluster, attempt: Operation
       sometimes('operations: a supervisor takes its processes back')
       if (entry.completed.length > 0) await managed.supervisor.faults.end(({ kind }) => kind === 'kill')
       await undoOperation(attempt, entry, {})
-    } else if (!isCommitted)
+    } else if (!isCommitted) {
       await undoOperation(attempt, entry, intent.kind === 'reset' ? resetOperation(managed, intent) : {})
+    }
   }
 }
 

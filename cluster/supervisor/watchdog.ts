@@ -178,7 +178,9 @@ function killWhenFrozen(
     if (hasFailed) {
       processes.kill(pid, 'SIGKILL')
       onNote(`killed the supervisor (pid ${pid}), which ${isStopped ? 'was frozen' : 'had stopped working'}`)
-    } else timer = clock.setTimer(silencesMs.requests, () => check(silentMs + silencesMs.requests, isStopped))
+    } else {
+      timer = clock.setTimer(silencesMs.requests, () => check(silentMs + silencesMs.requests, isStopped))
+    }
   }
   let timer = clock.setTimer(silencesMs.watches + deadlinesMs.ping, () => check(0, false))
   return () => timer.cancel()

@@ -5,7 +5,7 @@
 import { secrets } from '../../lib/api/core/secret.ts'
 import type { Secret } from '../../lib/api/persisted.ts'
 import type { ControllerDefinition, ReconcileContext, ReconcileResult } from '../framework/controller.ts'
-import { tokenEndMs, tokenScope } from './token.ts'
+import { tokenExpirationMs, tokenScope } from './token.ts'
 
 /** Delays are capped at a day, because the clock can change and timers have a maximum. */
 const waitMsMax = 86_400_000
@@ -18,8 +18,9 @@ export const tokenCleanerController: ControllerDefinition = {
 }
 
 async function reconcile(context: ReconcileContext, secret: Secret): Promise<ReconcileResult | void> {
-  const endMs = tokenEndMs(secret)
-  if (endMs === undefined) return
-  if (endMs > context.nowMs()) return { requeueAfterMs: Math.min(endMs - context.nowMs(), waitMsMax) }
+  const expirationMs = tokenExpirationMs(secret)
+  if (expirationMs === undefined) return
+  if (expirationMs > context.nowMs())
+    return { requeueAfterMs: Math.min(expirationMs - context.nowMs(), waitMsMax) }
   await context.delete(secrets, secret)
 }

@@ -18,7 +18,7 @@ function textAt({ data }: Secret, key: string): string {
 }
 
 /** The expiration time, if any. An unparsable one counts as expired. */
-export function tokenEndMs(secret: Secret): number | undefined {
+export function tokenExpirationMs(secret: Secret): number | undefined {
   const text = textAt(secret, 'expiration')
   return text === '' ? undefined : (parseApiTime(text) ?? 0)
 }
@@ -31,13 +31,13 @@ export interface SigningToken {
 /** Returns the token's id and secret if it is valid for signing cluster-info. */
 export function signingToken(secret: Secret, nowMs: number): SigningToken | undefined {
   const id = textAt(secret, 'token-id')
-  const key = textAt(secret, 'token-secret')
-  const isGood =
+  const tokenSecret = textAt(secret, 'token-secret')
+  const isValid =
     secret.type === tokenType &&
     secret.metadata.name === `${namePrefix}${id}` &&
     /^[a-z0-9]{6}$/.test(id) &&
-    /^[a-z0-9]{16}$/.test(key) &&
+    /^[a-z0-9]{16}$/.test(tokenSecret) &&
     textAt(secret, 'usage-bootstrap-signing') === 'true' &&
-    (tokenEndMs(secret) ?? Number.POSITIVE_INFINITY) > nowMs
-  return isGood ? { id, secret: key } : undefined
+    (tokenExpirationMs(secret) ?? Number.POSITIVE_INFINITY) > nowMs
+  return isValid ? { id, secret: tokenSecret } : undefined
 }

@@ -2,7 +2,7 @@
 import type { Resource } from '../../lib/api/kind.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
-import type { ApiObject, Informers, InformerScope, Syncing } from '../../lib/client/index.ts'
+import type { ApiObject, Informers, InformerScope, Syncable } from '../../lib/client/index.ts'
 import { assert } from '../../lib/platform/assert.ts'
 import type { DiscoveredKinds } from './discovered-kinds.ts'
 import { type TrackedCache, trackedCache } from './snapshot.ts'
@@ -13,7 +13,7 @@ export type CacheOf = <T extends ApiObject>(
 ) => TrackedCache<Persisted<T>>
 
 export function sharedCaches(informers: Informers): CacheOf {
-  const known = new Map<Syncing, unknown>()
+  const known = new Map<Syncable, unknown>()
   return (resource, scope) => {
     const informer = informers.for(resource, scope)
     if (!known.has(informer)) known.set(informer, trackedCache(informer))
@@ -32,7 +32,7 @@ export interface ControllerCaches {
  * Asserts that a controller reads only the caches that it has declared. Nothing has waited for an undeclared
  * cache to load, and an empty cache would look as if all its objects were deleted.
  */
-export function restrictedTo(declared: ReadonlySet<Syncing>, name: string, cacheOf: CacheOf): CacheOf {
+export function restrictedTo(declared: ReadonlySet<Syncable>, name: string, cacheOf: CacheOf): CacheOf {
   return (resource, scope) => {
     const cache = cacheOf(resource, scope)
     assert(

@@ -10,7 +10,7 @@ import {
   type InformerScope,
   type NextTerm,
   type StallDegree,
-  type Syncing,
+  type Syncable,
   WorkQueue,
 } from '../../lib/client/index.ts'
 import { formatTime, pollingClock, sleep } from '../../lib/platform/clock.ts'
@@ -56,11 +56,11 @@ export interface RunningContext {
 /** What one controller has asked for during its setup. */
 interface Registration extends Omit<ControllerDefinition, 'start'> {
   /** Every cache that the controller may read. */
-  readonly declared: Set<Syncing>
+  readonly declared: Set<Syncable>
   /** The caches that must have synced before the controller starts. */
-  readonly required: Set<Syncing>
+  readonly required: Set<Syncable>
   /** The caches that the controller waits for before it starts, unless they fail. */
-  readonly wanted: Set<Syncing>
+  readonly wanted: Set<Syncable>
   allKinds?: AllKinds
   readonly starters: (() => void)[]
   readonly queues: WorkQueue[]
@@ -133,7 +133,7 @@ export function createContext(
       started()
     },
     hasStarted: () => hasStarted,
-    stalls: (degree) => (informers.stall() ? stallsOf(informers, registrations, degree) : new Map()),
+    stalls: (degree) => (informers.describeStall() ? stallsOf(informers, registrations, degree) : new Map()),
     waits: () => registrations.flatMap(waitsOf),
   }
 }
@@ -162,7 +162,7 @@ function waitsOf({ waits, allKinds }: Registration): readonly string[] {
 }
 
 function newRegistration(controller: Omit<ControllerDefinition, 'start'>): Registration {
-  const caches = { declared: new Set<Syncing>(), required: new Set<Syncing>(), wanted: new Set<Syncing>() }
+  const caches = { declared: new Set<Syncable>(), required: new Set<Syncable>(), wanted: new Set<Syncable>() }
   return { ...controller, ...caches, starters: [], queues: [], waits: new Map(), isRunning: false }
 }
 
@@ -250,7 +250,7 @@ function stallsOf(
 ): ReadonlyMap<string, string> {
   const stalls = new Map<string, string>()
   for (const { name, required, wanted } of registrations) {
-    const stall = informers.stall(required, degree) ?? informers.stall(wanted, degree)
+    const stall = informers.describeStall(required, degree) ?? informers.describeStall(wanted, degree)
     if (stall !== undefined) stalls.set(name, stall)
   }
   return stalls

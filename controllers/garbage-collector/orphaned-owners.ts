@@ -61,7 +61,9 @@ export class OrphanedOwners {
       if (uids.length > 0) {
         if (stored) await context.update(configMaps, { ...stored, data })
         else await context.create(configMaps, { apiVersion: 'v1', kind: 'ConfigMap', metadata, data })
-      } else if (stored) await context.delete(configMaps, stored)
+      } else if (stored) {
+        await context.delete(configMaps, stored)
+      }
     }, context.signal)
   }
 }

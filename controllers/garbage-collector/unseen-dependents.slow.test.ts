@@ -86,8 +86,9 @@ for (const [fault, serve] of Object.entries(faults))
         const deleted = api.objects.changes
           .filter(({ key, after }) => !after && key.startsWith('default/'))
           .map(({ before }) => before?.metadata.name)
-        if (propagationPolicy === 'Orphan') t.same(deleted, ['owner'])
-        else {
+        if (propagationPolicy === 'Orphan') {
+          t.same(deleted, ['owner'])
+        } else {
           t.equal(deleted.indexOf('owner'), 3)
           t.same(
             deleted.filter((name) => name !== 'child'),

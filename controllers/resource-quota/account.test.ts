@@ -100,11 +100,17 @@ class Model {
     } else if (action === 'write') {
       const write = this.inFlight.shift()
       if (write) this.#put(write.name, write.chargedMs)
-    } else if (action === 'fail') this.inFlight.shift()
-    else if (action === 'delete' && first !== undefined) this.#remove(first)
-    else if (action === 'see') this.news.shift()?.()
-    else if (action === 'sync') this.sync()
-    else if (action === 'wait') this.wait(settleMs / 4)
+    } else if (action === 'fail') {
+      this.inFlight.shift()
+    } else if (action === 'delete' && first !== undefined) {
+      this.#remove(first)
+    } else if (action === 'see') {
+      this.news.shift()?.()
+    } else if (action === 'sync') {
+      this.sync()
+    } else if (action === 'wait') {
+      this.wait(settleMs / 4)
+    }
     if (this.used < this.stored.size + this.inFlight.length) throw new Error('the quota may be exceeded')
   }
 

@@ -181,7 +181,8 @@ export async function ensureClaims(
       await reported(context, { set, verb: 'Create', pod: podName(set, ordinal), claim: name }, () =>
         context.create(persistentVolumeClaims, wanted),
       )
-    } else if (known.metadata.deletionTimestamp !== undefined)
+    } else if (known.metadata.deletionTimestamp !== undefined) {
       throw new ClaimBeingDeleted(`pvc ${name} is being deleted`)
+    }
   }
 }

@@ -132,8 +132,9 @@ export class ClusterWorld extends TestWorld {
         }))
       return
     }
-    if (pod.status.phase === undefined || pod.status.phase === 'Pending') this.#setPhase(pod, 'Running')
-    else if (pod.status.phase === 'Running') {
+    if (pod.status.phase === undefined || pod.status.phase === 'Pending') {
+      this.#setPhase(pod, 'Running')
+    } else if (pod.status.phase === 'Running') {
       const outcome = this.outcomeOf(pod)
       if (outcome) this.#setPhase(pod, outcome)
     }

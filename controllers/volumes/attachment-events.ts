@@ -40,11 +40,12 @@ function report(context: ReconcileContext, { spec }: VolumeAttachment, failure: 
   const recorder = context.recorder('attachdetach-controller')
   const failed = `AttachVolume.Attach failed for volume "${volume}" : ${failure}`
   const succeeded = `AttachVolume.Attach succeeded for volume "${volume}"`
-  for (const pod of podsUsing(
+  const podsOnNode = podsUsing(
     context,
     objectKey(namespace, name),
     (each) => each.spec.nodeName === spec.nodeName,
-  )) {
+  )
+  for (const pod of podsOnNode) {
     if (failure) recorder.event(pod, 'Warning', 'FailedAttachVolume', failed)
     else recorder.event(pod, 'Normal', 'SuccessfulAttachVolume', succeeded)
   }

@@ -1,7 +1,7 @@
 /** Runs all checkers on one history. A history that exercised too little is inconclusive. */
 import { hasWritten, type History, isOk, type ReadMode } from '../history/history.ts'
 import { fromTransaction } from '../history/register-history.ts'
-import { checkAgainstModel, shown, verdictOfModel } from './check-model.ts'
+import { checkAgainstModel, toShownVerdict, verdictOfModel } from './check-model.ts'
 import { checkLeases } from './leases.ts'
 import { checkLinearizable } from './linearizable.ts'
 import { checkListAppend } from './list-append.ts'
@@ -45,7 +45,7 @@ export function checkHistory(
   if (model === 'set') return checkLostWrites(history.operations)
   if (model === 'registers') {
     const recorded = history.operations.map(fromTransaction)
-    return verdictOfModel(shown(checkAgainstModel(recorded, register())), recorded)
+    return verdictOfModel(toShownVerdict(checkAgainstModel(recorded, register())), recorded)
   }
   const log = storeLogOf(history)
   const { operations, stalls } = history

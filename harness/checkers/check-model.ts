@@ -1,7 +1,7 @@
 /**
- * Checks a user's history against a model. Each key goes to the model's own procedure, and to the search if
- * the procedure does not decide the key. An order is verified before it counts, and a violation is reduced to
- * a conflict.
+ * Checks that a user's history is linearizable, key by key. It first tries `model.decide`, and then searches
+ * for a valid order of the operations. Every order that is found is verified by replaying it. A violation is
+ * reduced to a small set of conflicting operations.
  */
 import { AssertionFailed, assert, defined, messageOf } from '../../lib/platform/assert.ts'
 import { propertiesOf } from '../../lib/platform/narrowing.ts'
@@ -38,15 +38,20 @@ export type ShownVerdict =
 
 type History = readonly ModelOperation<unknown, unknown>[]
 
-/**
- * What a model's procedure costs for each operation. A procedure takes O(n log n) time, and cannot be
- * interrupted.
- */
+/** What `model.decide` costs for each operation. It takes O(n log n) time, and cannot be interrupted. */
 const decisionCost = { steps: 20, bytes: 200 }
-/** A group of this size first yields its memory estimate. Smaller ones are decided in their first turn. */
+/**
+ * For a group of at least this many operations, `checkGroup` yields a memory estimate before it starts, so
+ * that `inTurns` can postpone the group.
+ */
 const largeGroupMin = 500
-/** A search gets help from `windows.ts` after this many steps for each operation. Most end sooner. */
+/**
+ * After this many steps per operation, a search alternates with `findLocalConflict`. Most searches finish
+ * before that.
+ */
 const stepsAlonePerOperation = 200
+/** What `verify` charges to the budget for replaying one operation. */
+const verifyStepsPerOperation = 5
 
 /** @throws RangeError for an invalid history, model or limit, and for an error that the model throws */
 export function checkAgainstModel(
@@ -55,7 +60,7 @@ export function checkAgainstModel(
   options: BudgetOptions = {},
 ): ModelVerdict {
   if (typeof model?.init !== 'function' || typeof model.step !== 'function')
-    throw new RangeError('a model needs the functions init and step, as models.register() has')
+    throw new RangeError('a model needs the functions init and step; for an example, see models.register()')
   try {
     return check(history, model, new Budget(options))
   } catch (cause) {
@@ -65,22 +70,24 @@ export function checkAgainstModel(
 }
 
 function check(history: History, model: AnyModel, budget: Budget): ModelVerdict {
-  const all = Array.from(history, (operation, id) => exchangeOf(operation, id, model))
+  const all = Array.from(history, (operation, id) => requireValidOperation(operation, id, model))
   const groups = groupsOf(all, history, model)
   let verifiedCount = 0
   const isTested = all.some(isCompleted) || (isFromCatalog(model) && model.holdsVacuously)
   let inconclusiveReason = isTested ? undefined : 'no operation returned'
-  for (const [operations, found] of inTurns(
-    groups,
-    (group) => checkGroup(group, all, model, budget),
-    budget,
-  )) {
+  const results = inTurns(groups, (group) => checkGroup(group, all, model, budget), budget)
+  for (const [operations, found] of results) {
     if (found instanceof LimitReached) {
       const { key } = history[operations[0]?.id ?? 0] ?? {}
       const subject = groups.length > 1 && !isAbsent(key) ? `the key ${key}` : 'the history'
-      inconclusiveReason ??= `checking ${subject} needs more than ${found.message}; raise that limit${adviceOn(operations, model, budget)}`
-    } else if (found === 'verified') verifiedCount += 1
-    else return { result: 'violated', ...explain(found, { model, operations }, budget) }
+      const limit = found.message
+      const advice = adviceOn(operations, model, budget)
+      inconclusiveReason ??= `checking ${subject} needs more than ${limit}; ${advice}`
+    } else if (found === 'verified') {
+      verifiedCount += 1
+    } else {
+      return { result: 'violated', ...explain(found, { model, operations }, budget) }
+    }
   }
   if (inconclusiveReason) return { result: 'unknown', inconclusiveReason }
   assert(verifiedCount === groups.length, `${groups.length} groups have ${verifiedCount} orders`)
@@ -96,13 +103,13 @@ function decisionBytesOf(operations: readonly ValidOperation[], model: AnyModel)
 function adviceOn(operations: readonly ValidOperation[], model: AnyModel, budget: Budget): string {
   const bytes = decisionBytesOf(operations, model)
   if (bytes > budget.memoryBytes)
-    return ` to ${bytes} or more, which its ${operations.length} operations need in any order`
+    return `raise that limit to ${bytes} or more, which its ${operations.length} operations need in any order`
   const hooks = isFromCatalog(model) ? [] : ['stateKey', 'isReadOnly'].filter((name) => !(name in model))
   const change = hooks.length > 0 ? `give the model ${hooks.join(' and ')}` : 'use each value once'
-  return `, ${change}, or record fewer concurrent operations for each key`
+  return `raise that limit, ${change}, or record fewer concurrent operations for each key`
 }
 
-export function shown(found: ModelVerdict): ShownVerdict {
+export function toShownVerdict(found: ModelVerdict): ShownVerdict {
   return found.result === 'violated' ? { result: 'violated', ...found.withOrder() } : found
 }
 
@@ -130,13 +137,13 @@ export function isAccepted(operation: History[number], model: AnyModel): boolean
   return typeof parseOperation(operation, 0, model) !== 'string'
 }
 
-function exchangeOf(operation: History[number], id: number, model: AnyModel): ValidOperation {
+function requireValidOperation(operation: History[number], id: number, model: AnyModel): ValidOperation {
   const parsed = parseOperation(operation, id, model)
   if (typeof parsed === 'string') throw invalidOperation(operation, id, parsed)
   return parsed
 }
 
-/** A string completes the sentence "operation 3 …". */
+/** Returns the parsed operation, or why it is invalid, worded to follow "operation 3 …". */
 function parseOperation(operation: History[number], id: number, model: AnyModel): ValidOperation | string {
   const malformed = problemOfOperation(operation)
   if (malformed) return malformed
@@ -144,41 +151,37 @@ function parseOperation(operation: History[number], id: number, model: AnyModel)
   const output = isAbsent(returnMs) ? undefined : operation.output
   const invoked = { id, callMs, returnMs: returnMs ?? Infinity, input, output, index }
   if (!isFromCatalog(model)) return invoked
-  const exchange = isAbsent(restatedInput) ? invoked : { ...invoked, input: restatedInput }
-  return (
-    problemOfValues(exchange, model.inputFields) ??
-    model.problemOf?.(exchange) ??
-    // A counter refuses an add that completes with another number, which may be the new count.
-    (exchange === invoked ? undefined : model.problemOf?.(invoked)) ??
-    exchange
-  )
+  const isRestated = !isAbsent(restatedInput)
+  const parsed = isRestated ? { ...invoked, input: restatedInput } : invoked
+  const problem = problemOfValues(parsed, model.inputFields) ?? model.problemOf?.(parsed)
+  if (!isRestated) return problem ?? parsed
+  // The completion has restated the input, so validate the original input too. For example, a counter refuses
+  // an add that completes with another number, because that number may be the new count.
+  return problem ?? model.problemOf?.(invoked) ?? parsed
 }
 
 function problemOfValues(
-  exchange: ValidOperation,
+  operation: ValidOperation,
   inputFields: Readonly<Record<string, readonly string[]>>,
 ): string | undefined {
-  const input: Readonly<Record<string, unknown>> = propertiesOf(exchange.input)
+  const input: Readonly<Record<string, unknown>> = propertiesOf(operation.input)
   const { type } = input
   const fields = typeof type === 'string' && Object.hasOwn(inputFields, type) && inputFields[type]
   if (!fields) return `needs an input with one of the types ${Object.keys(inputFields).join(', ')}`
-  // Jepsen gives every invocation a value.
+  // Always allow `value`, because Jepsen puts one in every invocation.
   for (const name in input)
     if (name !== 'type' && name !== 'value' && !fields.includes(name) && !isAbsent(input[name]))
       return `has the unknown field "${name}" in its input`
-  if (
-    fields.length === 0 &&
-    !isAbsent(input['value']) &&
-    isCompleted(exchange) &&
-    exchange.output === undefined
-  )
+  const takesNoArguments = fields.length === 0
+  const lacksOutput = isCompleted(operation) && operation.output === undefined
+  if (takesNoArguments && lacksOutput && !isAbsent(input['value']))
     return 'has a value in its input, where an output was expected'
   try {
     for (const name of fields) {
       if (!(name in input)) return `needs the field "${name}" in its input`
       requireComparable(input[name])
     }
-    if (fields.length === 0) requireComparable(exchange.output)
+    if (takesNoArguments) requireComparable(operation.output)
     return undefined
   } catch (error) {
     return `is refused, because ${messageOf(error)}`
@@ -206,7 +209,7 @@ function* checkGroup(
   model: AnyModel,
   budget: Budget,
 ): Task<'verified' | Refutation> {
-  const verified = (found: readonly Timed[]): 'verified' => {
+  const verifyOrder = (found: readonly Timed[]): 'verified' => {
     const order = found.map(({ id }) => defined(all[id], 'operation', id))
     verify(order, operations, model, budget)
     return 'verified'
@@ -214,39 +217,46 @@ function* checkGroup(
   if (operations.length >= largeGroupMin) yield decisionBytesOf(operations, model)
   budget.spend(operations.length * decisionCost.steps)
   const decision = model.decide?.(operations, model.init())
-  if (decision) return 'order' in decision ? verified(decision.order) : decision
+  if (decision) return 'order' in decision ? verifyOrder(decision.order) : decision
   const simplified = isFromCatalog(model) ? model.simplify?.(operations, budget) : undefined
   const problem = simplified ?? { model, operations }
   const space = 'model' in problem ? new ModelSpace(problem, budget) : problem
   const searching = findOrder(space, budget)
-  const search = yield* isFromCatalog(model) && model.stateAfter
-    ? withWindows(searching, findLocalConflict(model, operations, budget), operations.length, budget)
-    : searching
+  const task: Task<SearchResult | Conflict> =
+    isFromCatalog(model) && model.stateAfter
+      ? withWindows(searching, findLocalConflict(model, operations, budget), operations.length, budget)
+      : searching
+  const search = yield* task
   if ('conflict' in search) return search
-  return search.stuck ? { space, search } : verified(space.orderOf(search.order))
+  return search.stuck ? { space, search } : verifyOrder(space.orderOf(search.order))
 }
 
-/** A long search shares its steps with the windows, and waits for them before it would run out of memory. */
+/**
+ * Alternates a long search with `windows`, the task of `findLocalConflict`, and gives both the same number of
+ * steps. The search pauses once it uses half of the memory budget.
+ */
 function* withWindows(
   search: Task<SearchResult>,
   windows: Task<Conflict | undefined>,
   operationCount: number,
   budget: Budget,
 ): Task<SearchResult | Conflict> {
-  let lead = -operationCount * stepsAlonePerOperation
+  // The count starts below zero, so that the search runs alone at first.
+  let searchStepsAhead = -operationCount * stepsAlonePerOperation
   let searchBytes = 0
   for (;;) {
     const before = budget.steps
-    if (lead > 0 || searchBytes > budget.memoryBytes / 2) {
+    if (searchStepsAhead > 0 || searchBytes > budget.memoryBytes / 2) {
       const turn = windows.next()
       if (turn.done) return turn.value ?? (yield* search)
-      if (turn.value > budget.memoryBytes / 2) return yield* search
-      lead -= budget.steps - before
+      const windowBytes = turn.value
+      if (windowBytes > budget.memoryBytes / 2) return yield* search
+      searchStepsAhead -= budget.steps - before
     } else {
       const turn = search.next()
       if (turn.done) return turn.value
       searchBytes = turn.value
-      lead += budget.steps - before
+      searchStepsAhead += budget.steps - before
     }
     yield searchBytes
   }
@@ -261,15 +271,15 @@ function verify(
   const instance = isFromCatalog(model) && model.instance?.()
   let state = model.init()
   const flaw = orderFlawOf(order, operations, ({ input, output }) => {
-    budget.spend(5)
+    budget.spend(verifyStepsPerOperation)
     if (instance) return instance(input, output)
-    const result = model.step(state, input, output)
-    state = result[1]
-    return result[0]
+    const [isLegal, nextState] = model.step(state, input, output)
+    state = nextState
+    return isLegal
   })
   if (flaw === undefined) return
   assert(!isFromCatalog(model), `the order that was found ${flaw}`)
   throw new RangeError(
-    `the model contradicts itself: its order ${flaw}. step must depend only on the contents of its arguments, and agree with stateKey and decide`,
+    `the model contradicts itself: its order ${flaw}. The function step must depend only on the contents of its arguments, and agree with stateKey and decide`,
   )
 }

@@ -9,7 +9,13 @@ import { findUnusedValue } from '../history/unused-fields.ts'
 import { modelCallOf, isAbsent, type ModelOperation, operationNameOf } from '../history/model-operation.ts'
 import { asTransaction, parseRegisterOperation, type RegisterHistory } from '../history/register-history.ts'
 import type { Run } from './run.ts'
-import { checkAgainstModel, isFromCatalog, type ModelVerdict, shown, verdictOfModel } from './check-model.ts'
+import {
+  checkAgainstModel,
+  isFromCatalog,
+  type ModelVerdict,
+  toShownVerdict,
+  verdictOfModel,
+} from './check-model.ts'
 import { type BudgetOptions, defaultSearchLimits } from './engine/budget.ts'
 import type { AnyModel } from './models/model.ts'
 import { register } from './models/register.ts'
@@ -35,7 +41,7 @@ export function runOfHistory(history: UserHistory, options: HistoryCheckOptions 
   const { model } = options
   const { operations, found: checked } = checkUserHistory(history, options)
   warnOfUnusedValue(operations, model)
-  const found = shown(checked)
+  const found = toShownVerdict(checked)
   const run = blankRun(model ? 'own' : 'registers')
   const transactions = model ? [] : operations.map((each, id) => asTransaction(trusted(each), id))
   return {
@@ -88,7 +94,7 @@ export function findingsOfHistory(
     return `  ${operationNameOf(operation, id)} ${`${operation.client ?? ''} ${text}`.trimStart()} (${time} ms)`
   }
   // A model's procedure gives a reason. The search can only show how far it got.
-  const blame = found.hasReason ? found : shown(found)
+  const blame = found.hasReason ? found : toShownVerdict(found)
   const [violation] = verdictOfModel(blame, operations).violations
   const lines = [violation?.message, ...(violation?.operations ?? []).map(describe)]
   const longest = 'linearization' in blame ? blame.linearization : undefined

@@ -75,7 +75,7 @@ export class Baseline {
       lastStep,
       isCold: true,
       waitMs: (step, monitor) => precedents.waitMs(step, monitor),
-      races: (step, snapshot) => precedents.races(step, snapshot),
+      problemsIfInterrupted: (step, snapshot) => precedents.races(step, snapshot),
       endsAfter: (step, outcome, trace) => {
         precedents.add(step, outcome)
         isBlocked ||=
@@ -188,8 +188,12 @@ export class Baseline {
 
   /** The run's problems, except those that later fault-free runs have shown to be normal. */
   unexplained({ steps, problems }: TrialResult): readonly Problem[] {
-    const now = steps.slice(-1).flatMap(({ snapshot }) => this.oracle(steps.length - 1).compare(snapshot))
-    return problems.filter((one) => !comparedTypes.includes(one.type) || haveCommonProblem(now, [one]))
+    const finalProblems = steps
+      .slice(-1)
+      .flatMap(({ snapshot }) => this.oracle(steps.length - 1).compare(snapshot))
+    return problems.filter(
+      (one) => !comparedTypes.includes(one.type) || haveCommonProblem(finalProblems, [one]),
+    )
   }
 
   /**

@@ -293,7 +293,9 @@ export class Monitor {
       if (paths.length <= 4) fields = paths
       const isNote = isCustom(object) && paths.every((path) => /^(status|metadata\.annotations)\./.test(path))
       if (!deepEqual(normalizer.fields(previous), normalizer.fields(object))) this.#markChanged(isNote)
-    } else this.#markChanged()
+    } else {
+      this.#markChanged()
+    }
     if (type === 'created') this.#creations.set(object.metadata.uid, this.#stepIndex)
     this.quietMs = 0
     this.#lastEventMs = this.#parts.proxy.elapsedMs

@@ -2,7 +2,7 @@
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import type { Problem } from './types.ts'
 
-/** A scenario can go on after a problem of these types. That is all that "harmless" means here. */
+/** A problem of these types does not end the scenario. That is all that "harmless" means here. */
 const harmlessTypes: readonly Problem['type'][] = ['different', 'leaked', 'duplicated']
 /** With more differing fields than this in one object, the rules name their parents. */
 const rulesMax = 4
@@ -23,7 +23,7 @@ export class KnownProblems {
   }
 
   /**
-   * Removes the known problems that a run can go on after. If an object differs in both known and new fields,
+   * Removes the known problems that do not end a run. If an object differs in both known and new fields,
    * only the new fields are kept.
    */
   withoutHarmless(problems: readonly Problem[]): readonly Problem[] {

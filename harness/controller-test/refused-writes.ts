@@ -28,8 +28,9 @@ export function refusedWritesIn(
     if (entry.type !== 'request' || !isWrite(entry) || entry.request.url.includes('dryRun=')) continue
     const { request } = entry
     const key = `${request.resource} ${request.name}`
-    if (isRefusal(request) && !ignoredKinds.some((kind) => isOfKind(request, kind))) refused.set(key, request)
-    else if (request.status >= 200 && request.status < 300) {
+    if (isRefusal(request) && !ignoredKinds.some((kind) => isOfKind(request, kind))) {
+      refused.set(key, request)
+    } else if (request.status >= 200 && request.status < 300) {
       refused.delete(key)
       // The response to a refused creation need not name the object.
       if (request.verb === 'create') refused.delete(`${request.resource} `)

@@ -164,11 +164,11 @@ class Search {
         'the time limit ended the shrinking, so a finding may list faults that it does not need',
       )
     if (this.#isStopped) return
-    if (tested && this.#testedStep === this.#baseline.lastGoodStep)
+    if (tested && this.#testedStep === this.#baseline.lastGoodStep) {
       this.#results.notes.add(
         `the time limit ended the test after ${done} of ${total} perturbed runs${this.#progress.timeLeft}`,
       )
-    else {
+    } else {
       const faults = this.#progress.injected.size > 0 ? 'the recovery from any fault' : 'any fault'
       const extent = tested ? `the steps after ${tested.name}` : faults
       this.#results.inconclusiveReasons.add(

@@ -17,11 +17,10 @@ const exitsMax = 4
 const pollMs = 50
 /** client-go waits up to this long before it lists again, if its watches keep failing. */
 const relistDelayMsMax = 60_000
-/**
- * This many changes to one object count as a loop: `immediate` at any time, and `atTimeout` once the step has
- * timed out.
- */
-const churnMax = { immediate: 1000, atTimeout: 20 }
+/** An object that changes this many times is in a loop. */
+const churnMax = 1000
+/** Once a step has timed out, this many changes to one object are enough to count as a loop. */
+const churnAtTimeoutMax = 20
 
 /**
  * The part of the settle time for which the expected state must last. It is larger after a fault, because a
@@ -38,12 +37,12 @@ export interface TrialPlan {
   readonly recoveryMs?: number
   readonly lastStep?: number
   readonly omittedStep?: number
-  /** Runs the controller's first start, even if there is a snapshot of the cluster after that start. */
+  /** Starts the controller from scratch, instead of restoring the snapshot from after its first start. */
   readonly isCold?: boolean
   /** For a step without an oracle: how long its present state must last. Undefined means until it is idle. */
   readonly waitMs?: (step: number, monitor: Monitor) => number | undefined
-  /** For a step without an oracle: what to report of its state if the run is cut short. */
-  readonly races?: (step: number, snapshot: StateSnapshot) => readonly Problem[]
+  /** For a step without an oracle: the problems to report for its state if the run is interrupted. */
+  readonly problemsIfInterrupted?: (step: number, snapshot: StateSnapshot) => readonly Problem[]
   /** Called after each step. The run ends if it returns true. */
   readonly endsAfter?: (step: number, outcome: StepOutcome, trace: readonly TraceEntry[]) => boolean
 }
@@ -52,13 +51,15 @@ export interface StepOutcome extends MonitoredStep, StepActivity {
   /** How long the final state had lasted when the step ended. */
   readonly stableMs: number
   readonly watched: ReadonlySet<string>
+  /** The custom resources whose status says that the controller has not seen their latest spec. */
   readonly unobserved: readonly string[]
+  /** The pods that are unschedulable only because there are too few nodes. */
   readonly unplaced: readonly string[]
 }
 
 export interface TrialOracle {
   compare(snapshot: StateSnapshot): readonly Problem[]
-  /** Removes the problems that were already reported and that a run can go on after. */
+  /** Removes the problems that were already reported, unless they must end the run. */
   withoutKnown(problems: readonly Problem[]): readonly Problem[]
   readonly watched: ReadonlySet<string>
 }
@@ -107,15 +108,17 @@ export class ControllerTrial {
   soFar(): UnfinishedRun {
     const monitor = this.#monitor
     const index = this.#stepIndex
-    const isAtRest = monitor.stalledMs >= this.#config.settleMs && this.#holds.length === 0
+    const hasStoppedWorking = monitor.stalledMs >= this.#config.settleMs && this.#holds.length === 0
     const oracle = this.#plan.oracle?.(index)
     const problemsOf = (snapshot: StateSnapshot) =>
-      oracle ? oracle.withoutKnown(oracle.compare(snapshot)) : (this.#plan.races?.(index, snapshot) ?? [])
+      oracle
+        ? oracle.withoutKnown(oracle.compare(snapshot))
+        : (this.#plan.problemsIfInterrupted?.(index, snapshot) ?? [])
     return {
       step: this.#config.steps[index]?.name ?? '',
       injected: this.#injected,
       exits: [...monitor.step.exits],
-      problems: isAtRest ? problemsOf(monitor.snapshot()) : [],
+      problems: hasStoppedWorking ? problemsOf(monitor.snapshot()) : [],
       trace: this.trace,
     }
   }
@@ -130,8 +133,8 @@ export class ControllerTrial {
 
   /** How much longer than usual the controller may take to recover. */
   get #graceMs(): number {
-    // A restarted controller may defer the events that it saw before its election for the duration of the
-    // Lease, as Kueue does.
+    // After a restart, a controller such as Kueue may wait for one Lease duration before it handles the
+    // events that it saw before it was elected.
     const hasRestarted = this.#injected.some(({ kind }) => kind === 'crash' || kind === 'stale')
     const electionMs = hasRestarted ? this.#monitor.leaseDurationMs() : 0
     return Math.max(this.#monitor.step.announcedDelayMs, this.#relistDelayMs, electionMs)
@@ -179,8 +182,8 @@ export class ControllerTrial {
     this.#stepIndex = index
     this.#monitor.beginStep(step.name)
     if (index === this.#plan.omittedStep) return
-    // What a controller misses in a short downtime depends on the machine's speed. A user replays a single
-    // fault, so give a single fault a downtime that is long enough to be reproducible.
+    // What a controller misses in a short downtime depends on the machine's speed. A replay has exactly one
+    // fault. In that case, use a downtime that is long enough to give the same result on any machine.
     controller.downtimeMs = own.length === 1 ? this.#config.settleMs : undefined
     for (const perturbation of own) this.#arm(perturbation)
     if (index === 0) await controller.start()
@@ -189,7 +192,9 @@ export class ControllerTrial {
       await this.#hold(this.#holds)
       // Wait for a running script or a finalizer before the next step, as a user would.
       const isBlocked = this.#isActing || observer.objects.some(({ metadata }) => metadata.deletionTimestamp)
-      if (!isBlocked && !isAfterSkip && own.some(({ kind }) => kind === 'skip')) return
+      const startsSkip = !isAfterSkip && own.some(({ kind }) => kind === 'skip')
+      // A `skip` keeps holding back the watch events through the next step.
+      if (startsSkip && !isBlocked) return
       this.#release()
     }
     await this.#settle(index, isAfterSkip || own.length > 0)
@@ -199,8 +204,10 @@ export class ControllerTrial {
 
   #arm(perturbation: Perturbation): void {
     const { proxy } = this.#parts
-    if ('verb' in perturbation) this.#armed.set(perturbation, proxy.arm(perturbation.kind, perturbation))
-    else if (perturbation.kind !== 'stale') {
+    const isWriteFault = 'verb' in perturbation
+    if (isWriteFault) {
+      this.#armed.set(perturbation, proxy.arm(perturbation.kind, perturbation))
+    } else if (perturbation.kind !== 'stale') {
       this.#armed.set(perturbation, proxy.faults.delayWatch(perturbation.resource))
       this.#holds.push(perturbation)
       this.#monitor.note('fault', `holding back watch events for ${perturbation.resource}`)
@@ -216,26 +223,30 @@ export class ControllerTrial {
     try {
       const { isServing, observer } = this.#parts
       await this.#poll(async () =>
-        (await isServing()) ? undefined : 'its webhook server accepts no connection',
+        (await isServing()) ? undefined : "the controller's webhook server is not accepting connections",
       )
       if (!this.#isOver) await step.run(cluster, this.#ended.signal)
       await this.#poll(() => step.unmet?.(observer.state))
     } catch (error) {
-      // A failure after a skipped step is not a problem: this step depends on the skipped one's result, so
-      // end the run.
+      // This step may need the result of the skipped step, so its failure is not a finding. End the run
+      // without reporting it.
       if (isAfterSkip) {
         this.#armed.clear()
         this.#ended.abort()
-      } else
+      } else {
         this.#problems = [{ type: 'step failed', subject: step.name, details: messageOf(error).split('\n') }]
+      }
     }
     this.#isActing = false
     this.#monitor.markActive()
   }
 
   async #poll(unmet: () => Promise<string | undefined> | string | undefined): Promise<void> {
-    for (this.#unmet = await unmet(); this.#unmet && !this.#isOver; this.#unmet = await unmet())
+    for (;;) {
+      this.#unmet = await unmet()
+      if (!this.#unmet || this.#isOver) return
       await this.#parts.sleep(pollMs)
+    }
   }
 
   /** Lets the controller act on its outdated view. It may loop meanwhile, so the wait is bounded. */
@@ -249,7 +260,9 @@ export class ControllerTrial {
       if (!hasFired) return !this.#isActing && monitor.stableMs >= settleMs
       if (!this.#parts.controller.isBusy()) heldMs += tickMs
       const isWaiting = this.#isActing || monitor.transitionDelayMs() !== undefined
-      return monitor.quietMs >= settleMs / (isWaiting ? 2 : 5) || heldMs >= 2 * settleMs
+      const quietNeededMs = isWaiting ? settleMs / 2 : settleMs / 5
+      const heldMsMax = 2 * settleMs
+      return monitor.quietMs >= quietNeededMs || heldMs >= heldMsMax
     })
   }
 
@@ -269,9 +282,9 @@ export class ControllerTrial {
   async #restartStale(perturbation: Extract<Perturbation, { kind: 'stale' }>): Promise<void> {
     const { proxy, controller } = this.#parts
     const { viewStep, deletion } = perturbation
-    const record = this.#steps[viewStep] ?? this.#monitor.step
-    const revision = (deletion ? deletionsOf(record.writes, deletion.resource)[deletion.nth - 1] : record)
-      ?.viewRevision
+    const viewed = this.#steps[viewStep] ?? this.#monitor.step
+    const source = deletion ? deletionsOf(viewed.writes, deletion.resource)[deletion.nth - 1] : viewed
+    const revision = source?.viewRevision
     if (!revision || this.#isOver) return
     this.#monitor.note(
       'fault',
@@ -314,6 +327,7 @@ export class ControllerTrial {
 
   #isIdle(index: number): boolean {
     const { settleMs, recoveryMs } = this.#config
+    // Without an expected state to compare with, use the longer of the two waits, even if there was no fault.
     if (this.#isActing || this.#monitor.quietMs < holdShare.perturbed * settleMs) return false
     const waitMs = this.#plan.waitMs?.(index, this.#monitor)
     if (waitMs !== undefined) return waitMs === 0 || (this.#isQuiet && this.#hasLasted(waitMs))
@@ -326,18 +340,16 @@ export class ControllerTrial {
     const { proxy } = this.#parts
     const { recoveryMs = this.#config.recoveryMs } = this.#plan
     let compared: { readonly snapshot: StateSnapshot; readonly problems: readonly Problem[] } | undefined
-    const wrongObjects = (): readonly Problem[] =>
+    // An object that keeps changing always differs, so this leaves out the problems of type `different`.
+    const missingOrExtraObjects = (): readonly Problem[] =>
       oracle.withoutKnown(oracle.compare(monitor.snapshot())).filter(({ type }) => type !== 'different')
     await this.#until(() => {
       // A controller that records each of its failed retries never becomes idle, so judge it once nothing
       // else has changed for a long time.
       const stalledMsMax = Math.max(this.#config.timeoutMs, recoveryMs + this.#graceMs)
-      if (
-        !this.#isActing &&
-        monitor.stalledMs >= stalledMsMax &&
-        monitor.stableMs < recoveryMs + this.#graceMs
-      )
-        this.#problems = wrongObjects()
+      const isRetryingForever =
+        monitor.stalledMs >= stalledMsMax && monitor.stableMs < recoveryMs + this.#graceMs
+      if (!this.#isActing && isRetryingForever) this.#problems = missingOrExtraObjects()
       if (this.#isOver) return true
       if (this.#isActing || monitor.quietMs < share * this.#config.settleMs) return false
       const snapshot = monitor.snapshot()
@@ -355,7 +367,8 @@ export class ControllerTrial {
       if (isIrreparable || this.#hasLasted(recoveryMs, this.#graceMs)) this.#problems = problems
       return problems.length === 0
     })
-    if (this.#problems[0]?.type === 'never settles') this.#problems = [...this.#problems, ...wrongObjects()]
+    if (this.#problems[0]?.type === 'never settles')
+      this.#problems = [...this.#problems, ...missingOrExtraObjects()]
   }
 
   #hasLasted(durationMs: number, graceMs = 0): boolean {
@@ -405,17 +418,22 @@ export class ControllerTrial {
   #checkHealth(): void {
     const { observer, controller } = this.#parts
     const { exits } = this.#monitor.step
-    const { length: faultCount } = this.#injected
+    const faultCount = this.#injected.length
     if (observer.failure instanceof InvariantViolation) {
       const [subject = '', ...details] = observer.failure.detail.split('\n')
       this.#problems = [{ type: 'invariant', subject, details, revision: observer.checkedRevision }]
-    } else if (observer.failure) throw observer.failure
-    else if (exits.length > 0 && this.#steps.length === 0 && faultCount === 0)
-      throw this.#startupError(`the controller ${exits[0]} during startup`)
-    else if (exits.length > exitsMax + faultCount) {
-      const subject = `the controller repeatedly ${exits.at(-1)}`
+    } else if (observer.failure) {
+      throw observer.failure
+    } else if (exits.length > 0 && this.#steps.length === 0 && faultCount === 0) {
+      const howItEnded = exits[0]
+      throw this.#startupError(`the controller ${howItEnded} during startup`)
+    } else if (exits.length > exitsMax + faultCount) {
+      const howItEnded = exits.at(-1)
+      const subject = `the controller repeatedly ${howItEnded}`
       this.#problems = [{ type: 'crash loop', subject, details: controller.output.slice(-6) }]
-    } else this.#checkChurn(churnMax.immediate)
+    } else {
+      this.#checkChurn(churnMax)
+    }
   }
 
   #checkChurn(countMax: number): void {
@@ -438,7 +456,7 @@ export class ControllerTrial {
       throw this.#startupError(
         `the controller sent no request ${within}; it must use $KUBECONFIG, or take {kubeconfig} as an argument`,
       )
-    if (!this.#isActing) this.#checkChurn(churnMax.atTimeout)
+    if (!this.#isActing) this.#checkChurn(churnAtTimeoutMax)
     const name = this.#config.steps[this.#steps.length]?.name ?? ''
     if (this.#unmet !== undefined) {
       const message = `still waiting after ${this.#config.timeoutMs / 1000} s: ${this.#unmet}`

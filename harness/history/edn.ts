@@ -30,7 +30,7 @@ const constants = new Map<string, unknown>(
   }),
 )
 
-/** Its methods throw a RangeError that begins with the line. */
+/** Reads EDN. On invalid input, the methods throw a RangeError that begins with the line number. */
 export class EdnReader {
   readonly #text: string
   readonly #syntax: Syntax
@@ -212,11 +212,14 @@ export class EdnReader {
       while (this.#at < text.length && this.#kinds[text.charCodeAt(this.#at)] === blank) this.#at += 1
       const char = text.charAt(this.#at)
       if (this.#syntax === 'json') return char
-      if (char === ';') while (!'\r\n'.includes(text.charAt(this.#at))) this.#at += 1
-      else if (char === '#' && text[this.#at + 1] === '_') {
+      if (char === ';') {
+        while (!'\r\n'.includes(text.charAt(this.#at))) this.#at += 1
+      } else if (char === '#' && text[this.#at + 1] === '_') {
         this.#at += 2
         this.#value(depth + 1)
-      } else return char
+      } else {
+        return char
+      }
     }
   }
 

@@ -81,7 +81,7 @@ export type HistoryOutcome =
   | { readonly type: 'unknown'; readonly code: string }
 
 export interface HistoryOperation {
-  /** Its index in `History.operations`, which are in the order of their calls. */
+  /** The operation's index in `History.operations`, which are in the order of their calls. */
   readonly id: number
   /** `c3`, or `c3@m2` for a client that is pinned to one member. */
   readonly client: string

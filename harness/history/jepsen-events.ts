@@ -42,7 +42,7 @@ const writeFunctions = new Set(['write', 'cas', 'put', 'append', 'enqueue', 'add
 const misspelling = misspellingIn(['value', 'key'])
 const textOf = (value: unknown): string => (typeof value === 'string' ? value : valueText(value))
 
-/** Its methods throw a RangeError that begins with the line. */
+/** On an invalid event, the methods throw a RangeError that begins with the line number. */
 export class JepsenEvents {
   readonly #invocations: Invocation[] = []
   readonly #nemesis: NemesisEvent[] = []

@@ -122,9 +122,9 @@ export async function untilCalm(): Promise<void> {
   let before = used()
   await pollUntil('the benchmark processes are idle', async () => {
     await delay(idleWindowMs)
-    const now = used()
-    const isIdle = now - before < idleShare * idleWindowMs * 1000
-    before = now
+    const after = used()
+    const isIdle = after - before < idleShare * idleWindowMs * 1000
+    before = after
     return isIdle
   })
 }

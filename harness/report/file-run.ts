@@ -5,7 +5,7 @@ import { defined } from '../../lib/platform/assert.ts'
 import { propertiesOf } from '../../lib/platform/narrowing.ts'
 import type { TracedCall } from '../../lib/trace/trace.ts'
 import { counted } from '../../lib/trace/wording.ts'
-import { isFromCatalog, shown, verdictOfModel } from '../checkers/check-model.ts'
+import { isFromCatalog, toShownVerdict, verdictOfModel } from '../checkers/check-model.ts'
 import type { AnyModel, CatalogModel } from '../checkers/models/model.ts'
 import type { Run } from '../checkers/run.ts'
 import { blankRun, checkUserHistory, type HistoryCheckOptions, isWriteOf } from '../checkers/user-run.ts'
@@ -73,7 +73,7 @@ export function runOfFile(
   options: HistoryCheckOptions & { readonly model: AnyModel },
 ): { readonly run: Run; readonly verdict: Verdict } {
   const { operations, failed, nemesis } = file
-  const found = shown(checkUserHistory(operations, options).found)
+  const found = toShownVerdict(checkUserHistory(operations, options).found)
   const verdict = verdictOfModel(found, operations)
   const all = operations.concat(failed)
   const ids = idsToShow(all, verdict.violations[0]?.operations ?? [])

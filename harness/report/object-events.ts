@@ -26,11 +26,13 @@ export function differenceOf(
 ): Pick<ObjectChangeEvent, 'verb' | 'fields'> {
   if (after === undefined) return { verb: 'removes', fields: [] }
   const old = new Map(leavesOf(before, ''))
-  const now = new Map(leavesOf(after, ''))
-  const paths = [...new Set([...now.keys(), ...old.keys()])].filter((path) => old.get(path) !== now.get(path))
+  const current = new Map(leavesOf(after, ''))
+  const paths = [...new Set([...current.keys(), ...old.keys()])].filter(
+    (path) => old.get(path) !== current.get(path),
+  )
   const fields = paths.slice(0, fieldsMax).map((path): FieldChange => {
     const from = old.get(path)
-    const to = now.get(path)
+    const to = current.get(path)
     const show = (value: string | undefined): string | null => {
       if (value === undefined) return null
       return isSecret(kind, path) ? '(hidden)' : excerptOf(value, value === from ? to : from)

@@ -37,5 +37,7 @@ export async function runHook(
     await host.network.get({ ...httpRequestOf(handler.httpGet, target), timeoutMs, signal })
   } else if (handler.sleep !== undefined) {
     await sleep(platform.clock, Math.min(handler.sleep.seconds * 1000, timeoutMs), signal)
-  } else throw new Error('a hook needs an exec, httpGet or sleep handler')
+  } else {
+    throw new Error('a hook needs an exec, httpGet or sleep handler')
+  }
 }

@@ -10,8 +10,9 @@ export function parseChallenges(header: string): ReadonlyMap<string, ReadonlyMap
   const items = header.matchAll(/([^\s,="]+)(\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^\s,]*)))?/g)
   for (const [, word = '', assignment, quoted, bare = ''] of items) {
     const name = word.toLowerCase()
-    if (assignment !== undefined) parameters.set(name, quoted?.replace(/\\(.)/g, '$1') ?? bare)
-    else {
+    if (assignment !== undefined) {
+      parameters.set(name, quoted?.replace(/\\(.)/g, '$1') ?? bare)
+    } else {
       parameters = new Map()
       if (!challenges.has(name)) challenges.set(name, parameters)
     }

@@ -88,11 +88,11 @@ export async function layerOf(entries: readonly RootfsEntry[]): Promise<Uint8Arr
     const owner = entry.type === 'directory' ? (entry.owner ?? 0) : 0
     const name = entry.path.replace(/^\//, '')
     const header = { name, mtime, uid: owner, gid: owner, uname: '', gname: '' }
-    if (entry.type === 'directory')
+    if (entry.type === 'directory') {
       archive.entry({ ...header, name: `${header.name}/`, type: 'directory', mode: entry.mode })
-    else if (entry.type === 'symlink')
+    } else if (entry.type === 'symlink') {
       archive.entry({ ...header, type: 'symlink', linkname: entry.target, mode: 0o777 })
-    else {
+    } else {
       const content =
         typeof entry.content === 'string' ? new TextEncoder().encode(entry.content) : entry.content
       archive.entry({ ...header, type: 'file', mode: entry.mode }, Buffer.from(content))

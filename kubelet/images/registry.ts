@@ -388,7 +388,9 @@ class Session {
         redirects = 0
         busyTries += 1
         url = start
-      } else throw new ImageError('ErrImagePull', statusText(status, path, body), { httpStatus: status })
+      } else {
+        throw new ImageError('ErrImagePull', statusText(status, path, body), { httpStatus: status })
+      }
     }
   }
 

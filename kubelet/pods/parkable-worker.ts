@@ -24,7 +24,7 @@ export interface ParkableWorkerOptions extends Omit<PodWorkerOptions, 'onSteady'
 
 /** The members are those of `PodWorker`. */
 export class ParkableWorker {
-  /** Its pod, sandbox and status are current only while there is no worker. */
+  /** The pod, sandbox and status in these options are current only while there is no worker. */
   #options: ParkableWorkerOptions
   #worker: PodWorker | undefined
   #isClosed = false

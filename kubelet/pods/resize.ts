@@ -51,8 +51,8 @@ export function admitResize(
   })
   const never = checkResources({ ...node, pod: wanted, others: [] })
   if (never !== undefined) return refused('Infeasible', never)
-  const now = checkResources({ ...node, pod: wanted })
-  if (now !== undefined) return refused('Deferred', now)
+  const currentShortage = checkResources({ ...node, pod: wanted })
+  if (currentShortage !== undefined) return refused('Deferred', currentShortage)
   return { pod: wanted, pending: undefined, isResized: true }
 }
 

@@ -44,8 +44,9 @@ export function withLostRecords(
     if (own === undefined) {
       // Only the two newest attempts are kept.
       if (attempt >= (latestRecord({ containers }, containerName)?.attempt ?? 0) - 1) containers.push(record)
-    } else if (own.isExitUnknown && !record.isExitUnknown)
+    } else if (own.isExitUnknown && !record.isExitUnknown) {
       containers[index] = { ...own, ...record, sandboxId: own.sandboxId }
+    }
   }
   return containers
 }

@@ -26,7 +26,7 @@ export interface StoredPod {
   readonly name: string
   /** The pod's IPs. Empty if it uses the node's network, or has no network yet. */
   readonly addresses: readonly string[]
-  /** Its network namespace, if it has addresses. */
+  /** The pod's network namespace, if the pod has addresses. */
   readonly networkPath: string
   /** Only the running containers. */
   readonly containers: readonly (StoredProcess & { readonly directory: string })[]
@@ -104,10 +104,8 @@ export async function signalPods(
 /** By pid, the CPU time that each process of the pods has spent in its own code, in ticks of 10 ms. */
 export function cpuTicksOf(host: Host, pods: readonly StoredPod[]): ReadonlyMap<number, number> {
   const ticks = new Map<number, number>()
-  for (const pid of processesOf(
-    host,
-    pods.flatMap((pod) => pod.containers),
-  )) {
+  const containers = pods.flatMap((pod) => pod.containers)
+  for (const pid of processesOf(host, containers)) {
     try {
       // The fields after the program's name begin with the third, and `utime` is the 14th; see proc(5).
       const stat = host.files.readText(`/proc/${pid}/stat`)

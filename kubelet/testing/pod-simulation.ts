@@ -57,9 +57,11 @@ export class PodSimulation {
     for (let passes = 0; passes < passesMax; passes += 1) {
       const wakeAtMs = this.#pass()
       const [next] = this.#inFlight
-      if (next !== undefined) this.#finish(next, false)
-      else if (wakeAtMs !== undefined) this.#nowMs = Math.max(this.#nowMs, wakeAtMs)
-      else {
+      if (next !== undefined) {
+        this.#finish(next, false)
+      } else if (wakeAtMs !== undefined) {
+        this.#nowMs = Math.max(this.#nowMs, wakeAtMs)
+      } else {
         this.#checkRest()
         return
       }

@@ -191,8 +191,9 @@ export class LinuxVolumeHost implements VolumeHost {
       const target = `${this.#root}/${podUid}/subpaths/${container}/${index}`
       await unmountUnder({ files: this.#files, processes: this.#processes }, target)
       this.#files.remove(target)
-      if (opened.type === 'directory') this.#files.makeDirectory(target)
-      else {
+      if (opened.type === 'directory') {
+        this.#files.makeDirectory(target)
+      } else {
         this.#files.makeDirectory(target.slice(0, target.lastIndexOf('/')))
         this.#files.write(target, '')
       }

@@ -49,7 +49,7 @@ export {
   type DiscoveredInformer,
   type Informers,
   type InformerScope,
-  type Syncing,
+  type Syncable,
 } from './informers.ts'
 export {
   formatKubeconfig,

@@ -17,8 +17,8 @@ import { trusted } from '../api/meta/json.ts'
 export interface InformerScope extends CollectionOptions {
   readonly namespace?: string | undefined
   /**
-   * Set this for a kind that an older apiserver may not serve, or may forbid. In either case, nothing waits
-   * for the informer to sync.
+   * Set this for a kind that an older apiserver may not serve, or may forbid. While the kind is
+   * unavailable for one of those reasons, `waitForSync` does not wait for this informer.
    */
   readonly isOptional?: boolean
 }
@@ -30,22 +30,25 @@ export interface Informers {
    */
   for<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): SharedInformer<Persisted<T>>
   /**
-   * Returns an informer for the metadata of a kind that can change its version or disappear. It starts with
-   * `follow`, and the other methods here ignore it.
+   * Returns an informer for the metadata of a kind that can change its version or disappear. The informer
+   * does not run until you call its `follow`, and the other methods here ignore it.
    */
   discovered(resource: Resource): DiscoveredInformer
   /** Starts all informers, including those created later. */
   start(): void
-  /** Each started informer counts as not synced until it includes every write that preceded this call. */
+  /** Marks every started informer as not synced until it has seen every write made before this call. */
   catchUp(): void
-  /** Calls `SharedInformer.current` on every informer, and resolves when all of them are current. */
-  current(signal: AbortSignal): Promise<void>
+  /**
+   * Resolves when every informer includes all writes that were acknowledged before this call. Unlike
+   * `catchUp`, it waits, and it rejects if an informer cannot become current.
+   */
+  waitUntilCurrent(signal: AbortSignal): Promise<void>
   /** Resolves when the informers in `only` (default: all) have synced. @throws the signal's reason */
-  waitForSync(signal?: AbortSignal, only?: ReadonlySet<Syncing>): Promise<void>
+  waitForSync(signal?: AbortSignal, only?: ReadonlySet<Syncable>): Promise<void>
   /** Like `waitForSync`, but does not wait for an informer whose list or watch has failed. */
-  waitForAttempt(signal: AbortSignal, only: ReadonlySet<Syncing>): Promise<void>
+  waitForAttempt(signal: AbortSignal, only: ReadonlySet<Syncable>): Promise<void>
   /** Describes an informer in `only` (default: all) whose lists or watches keep failing, if there is one. */
-  stall(only?: ReadonlySet<Syncing>, degree?: StallDegree): string | undefined
+  describeStall(only?: ReadonlySet<Syncable>, degree?: StallDegree): string | undefined
 }
 
 export interface DiscoveredInformer {
@@ -55,7 +58,7 @@ export interface DiscoveredInformer {
   stop(): void
 }
 
-export type Syncing = Pick<SharedInformer<unknown>, 'hasSynced'>
+export type Syncable = Pick<SharedInformer<unknown>, 'hasSynced'>
 
 /** Creates informers whose reflectors run in `tasks` until it closes. */
 export function createInformers(
@@ -67,10 +70,10 @@ export function createInformers(
     string,
     Pick<
       ReflectedCache<ApiObject>,
-      'hasSynced' | 'sync' | 'catchUp' | 'stall' | 'current' | 'isExcused' | 'state'
+      'hasSynced' | 'sync' | 'catchUp' | 'stall' | 'current' | 'isOptionalAndUnavailable' | 'state'
     >
   >()
-  const among = (only?: ReadonlySet<Syncing>) =>
+  const selectInformers = (only?: ReadonlySet<Syncable>) =>
     [...byName.values()].filter((each) => only?.has(each) ?? true)
   const waiters = new Set<() => void>()
   let isStarted = false
@@ -100,32 +103,37 @@ export function createInformers(
     start: () => {
       if (isStarted) return
       isStarted = true
-      for (const informer of among()) informer.sync()
+      for (const informer of selectInformers()) informer.sync()
     },
     catchUp: () => {
-      if (isStarted) for (const informer of among()) informer.catchUp()
+      if (isStarted) for (const informer of selectInformers()) informer.catchUp()
     },
-    current: async (signal) => {
-      const catchUps = among().map((each) =>
+    waitUntilCurrent: async (signal) => {
+      const catchUps = selectInformers().map((each) =>
         each.current(signal).catch((error: unknown) => {
-          if (!each.isExcused) throw error
+          if (!each.isOptionalAndUnavailable) throw error
         }),
       )
       await Promise.all(catchUps)
     },
-    stall: (only, degree) =>
-      among(only)
+    describeStall: (only, degree) =>
+      selectInformers(only)
         .map((each) => each.stall(degree))
         .find(Boolean),
     waitForAttempt: (signal, only) =>
       waitUntil(
-        () => among(only).every((each) => each.hasSynced() || !['loading', 'loaded'].includes(each.state())),
+        () => selectInformers(only).every((each) => each.hasSynced() || hasFailed(each)),
         waiters,
         signal,
       ),
     waitForSync: (signal, only) =>
-      waitUntil(() => among(only).every((each) => each.hasSynced()), waiters, signal),
+      waitUntil(() => selectInformers(only).every((each) => each.hasSynced()), waiters, signal),
   }
+}
+
+function hasFailed(informer: Pick<ReflectedCache<ApiObject>, 'state'>): boolean {
+  const state = informer.state()
+  return state !== 'loading' && state !== 'loaded'
 }
 
 function discoveredInformer(
@@ -175,11 +183,8 @@ function waitUntil(isReady: () => boolean, waiters: Set<() => void>, signal?: Ab
 
 function scopeName(resource: Pick<Resource, 'group' | 'version' | 'resource'>, scope: InformerScope): string {
   const { namespace = '', labelSelector = '', fieldSelector = '' } = scope
-  const selectors = [
-    namespace,
-    labelSelector,
-    fieldSelector,
-    ...(scope.isMetadataOnly ? ['metadata'] : []),
-  ].join('|')
-  return `${resource.group}/${resource.version}/${resource.resource}${selectors === '||' ? '' : `?${selectors}`}`
+  const selectors = [namespace, labelSelector, fieldSelector, ...(scope.isMetadataOnly ? ['metadata'] : [])]
+  const name = `${resource.group}/${resource.version}/${resource.resource}`
+  const hasSelectors = selectors.some((selector) => selector !== '')
+  return hasSelectors ? `${name}?${selectors.join('|')}` : name
 }

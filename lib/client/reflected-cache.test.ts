@@ -97,10 +97,10 @@ t.test('a silent watch is reported until it has caught up, and makes no leader r
   link.delayMs = 60_000
   put('a')
   for (let round = 0; round < 6; round += 1) await t.rejects(world.settle(count()))
-  t.match(informers.stall(), /configmaps: its watch is silent/)
-  t.equal(informers.stall(undefined, 'broken'), undefined)
+  t.match(informers.describeStall(), /configmaps: its watch is silent/)
+  t.equal(informers.describeStall(undefined, 'broken'), undefined)
   await world.run(121_000)
-  t.equal(informers.stall(), undefined)
+  t.equal(informers.describeStall(), undefined)
 })
 
 t.test('a reader gets an error if the cache cannot catch up, and stale readers go on', async (t) => {

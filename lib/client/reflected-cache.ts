@@ -132,7 +132,7 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
     this.orEmpty = this.#viewOf(() => this.#cache)
     this.stale = this.#viewOf(() => {
       const isLoaded = this.#cache.resourceVersion() !== undefined
-      if (!isLoaded && this.isExcused) throw serviceUnavailable(`${name} is ${this.#state}`)
+      if (!isLoaded && this.isOptionalAndUnavailable) throw serviceUnavailable(`${name} is ${this.#state}`)
       assert(isLoaded || group.handlerDepth > 0, () => `the cache of ${name} is read before it is loaded`)
       return this.#cache
     })
@@ -144,11 +144,11 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
   }
 
   hasSynced(): boolean {
-    return this.#catchUpCount === 0 && (this.#cache.hasSynced() || this.isExcused)
+    return this.#catchUpCount === 0 && (this.#cache.hasSynced() || this.isOptionalAndUnavailable)
   }
 
   /** The kind is optional, and is not served or is forbidden. Nothing waits for such a cache. */
-  get isExcused(): boolean {
+  get isOptionalAndUnavailable(): boolean {
     return this.#source.isOptional === true && ['not served', 'forbidden'].includes(this.#state)
   }
 
@@ -202,7 +202,7 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
     this.#catchUpCount += 1
     this.#progress.succeeded()
     void this.#becomeCurrent()
-      .catch(() => (this.isExcused ? undefined : this.sync()))
+      .catch(() => (this.isOptionalAndUnavailable ? undefined : this.sync()))
       .then(() => {
         this.#catchUpCount -= 1
         this.#group.onSynced()

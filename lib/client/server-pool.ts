@@ -145,8 +145,9 @@ export class ServerPool {
     const nowMs = this.#options.clock.monotonicMs()
     for (const other of this.#byUrl.values()) {
       if (other.requests.size >= best.requests.size) continue
-      if (nowMs - other.healthyAtMs < trustedMs) best = other
-      else if (nowMs - other.invitedAtMs >= trustedMs) {
+      if (nowMs - other.healthyAtMs < trustedMs) {
+        best = other
+      } else if (nowMs - other.invitedAtMs >= trustedMs) {
         other.invitedAtMs = nowMs
         void this.#probe(other)
       }

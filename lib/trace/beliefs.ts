@@ -46,16 +46,18 @@ export function beliefsAt(
     if (event.type === 'raft') {
       const absence = event.reasons.includes('start') ? undefined : known?.absence
       beliefs.set(name, { ...event.state, name, state: event.state, recordedMs, absence })
-    } else if (event.type === 'sample')
+    } else if (event.type === 'sample') {
       beliefs.set(
         name,
         known && event.term === undefined
           ? { ...known, absence: event.role }
           : { ...event, name, recordedMs },
       )
-    else if (event.type === 'status' && known && event.status !== 'started')
+    } else if (event.type === 'status' && known && event.status !== 'started') {
       beliefs.set(name, { ...known, absence: absences[event.status] })
-    else if (event.type === 'gap') beliefs.delete(name)
+    } else if (event.type === 'gap') {
+      beliefs.delete(name)
+    }
     if (event === step.event) break
   }
   const isCurrent = ({ recordedMs, state }: Belief): boolean =>

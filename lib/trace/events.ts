@@ -1,6 +1,6 @@
 /**
- * What processes record, as plain JSON. An event holds facts that its process knew, and no conclusions, so
- * the record of a faulty member is as trustworthy as that of a correct one.
+ * Trace events, as plain JSON. A process logs only what it has observed, and never a conclusion, so even the
+ * trace of a faulty member can be trusted.
  */
 
 export type TraceEvent = (
@@ -21,7 +21,10 @@ export type TraceEvent = (
 export interface EventOrigin {
   /** Unix time in a real cluster, and otherwise the time since the run began. */
   readonly atMs: number
-  /** Its lane: a process, a pod such as `pod/db-0`, or an object such as `Service default/db`. */
+  /**
+   * What the event is about, which is one row of the timeline: a process, a pod such as `pod/db-0`, or an
+   * object such as `Service default/db`.
+   */
   readonly process: string
 }
 
@@ -31,14 +34,14 @@ export interface EventOrigin {
  */
 export interface RaftTurn {
   readonly type: 'raft'
-  /** Peers that do not know the member's name yet call it by this id. */
+  /** The member's Raft id. Peers use it until they learn the member's name. */
   readonly id: string
   readonly received: readonly TracedMessage[]
   readonly sent: readonly TracedMessage[]
   /** Why its role, term or leader changed, as in `LeadershipChange`; `start` in its first turn. */
   readonly reasons: readonly string[]
   readonly state: TracedMemberState
-  /** The time since the last message from the leader that it followed before this turn. */
+  /** How long the member had not heard from its leader when this turn began. */
   readonly silentMs?: number | undefined
   /** The member may now serve reads at `index`. A leader names the peers that confirmed its leadership. */
   readonly read?: { readonly index: number; readonly confirmedBy?: readonly string[] | undefined } | undefined
@@ -57,7 +60,7 @@ export interface TracedMemberState {
   readonly lastIndex: number
   /** The last entry on its disk. */
   readonly stableIndex: number
-  /** The end of its log: the first known index of each of the last terms, oldest first. */
+  /** For each recent term in the member's log, the first known index. The oldest term comes first. */
   readonly terms: readonly (readonly [index: number, term: number])[]
   readonly voters: readonly string[]
   /** The former voters, during a joint configuration. */
@@ -85,7 +88,7 @@ export interface TracedMessage {
   readonly tag?: string
 }
 
-/** A member's response to a poll. It stands in for the turns of etcd and of earlier releases. */
+/** A member's response to a poll. etcd and older releases are polled, because they record no `RaftTurn`. */
 export interface PollEvent {
   readonly type: 'sample'
   readonly role: string
@@ -107,7 +110,7 @@ export type LeaseStep =
       readonly renewedAgoMs?: number | undefined
     }
   | { readonly step: 'acquired'; readonly term: number; readonly isFenced: boolean }
-  /** The first fenced write of the term that an apiserver applied, and the first that one refused. */
+  /** The term's first fenced write that an apiserver accepted (`applied`) or rejected (`refused`). */
   | { readonly step: 'applied' | 'refused'; readonly request: string }
   | { readonly step: 'working' | 'lost' | 'stopped' }
 
@@ -117,10 +120,7 @@ export interface ProcessStatusEvent {
   readonly status: 'started' | 'killed' | 'exited' | 'paused' | 'resumed'
 }
 
-/**
- * The complete list of the faults of machines, links, disks and clocks that are active in a supervisor from
- * now on.
- */
+/** All machine, link, disk and clock faults that are now active in a supervisor. Replaces the last list. */
 export interface ActiveFaultsEvent {
   readonly type: 'faults'
   readonly active: readonly { readonly label: string; readonly targets: readonly string[] }[]
@@ -131,9 +131,9 @@ export interface MeasurementEvent {
   readonly type: 'measurement'
   /** Such as `power-off n3`. */
   readonly fault: string
-  /** The time until the last kind of work had resumed. */
+  /** The time from the fault until everything that the command measures worked again. */
   readonly failoverMs: number
-  /** The counts of the command's writes, if it made any. */
+  /** How many of the command's test writes were delayed, and how many were lost. Absent if it made none. */
   readonly delayed?: number | undefined
   readonly lost?: number | undefined
 }
@@ -193,17 +193,17 @@ export interface WriteRequest {
   /** Such as `resourceVersion 41`. Absent if the request could not be decoded. */
   readonly preconditions?: readonly string[] | undefined
   /**
-   * The leader's term that the request carried, and the term in the Lease when the request was sent and when
-   * it was applied.
+   * `carried` is the leader's term in the request. `whenSent` and `whenApplied` are the term in the Lease at
+   * those two moments.
    */
   readonly term?: Readonly<Record<'carried' | 'whenSent' | 'whenApplied', string>> | undefined
   /** For each kind, the revision up to which the sender's watch had delivered events. */
   readonly delivered: Readonly<Record<string, number>>
-  /** The author's last reads that bypassed its cache. */
+  /** The sender's last reads that bypassed its cache. */
   readonly reads: readonly { readonly atMs: number; readonly text: string }[]
 }
 
-/** Whether a message of this type starts a record on both of its ends. */
+/** Whether this is an election message. Both its sender and its receiver then start tracing. */
 export function isElectionMessage(type: string): boolean {
   return electionMessages.has(type)
 }

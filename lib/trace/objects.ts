@@ -145,8 +145,8 @@ export function describeObjectChange(
     .slice(0, fieldsPerSentence)
     .map(([path, before, after]) => {
       const old = clipped(before ?? 'none', 40)
-      const now = clipped(after ?? 'none', 40)
-      return before === null ? `${path} = ${now}` : `${path} ${old} → ${now}`
+      const current = clipped(after ?? 'none', 40)
+      return before === null ? `${path} = ${current}` : `${path} ${old} → ${current}`
     })
   if (fields.length > shown.length) shown.push(`and ${fields.length - shown.length} more`)
   return `${author} ${verb} ${process} (revision ${revision}).${remark}${shown.length > 0 ? `\n${shown.join(', ')}` : ''}`

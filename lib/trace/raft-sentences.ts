@@ -311,8 +311,8 @@ function conflict({ process, state, before, sent }: Situation): Sentence | undef
     return routine(`${process} rejects ${rejection.peer}'s entries after ${rejection.index}, because ${why}.`)
   }
   const old = tracedTermAt(before, before.lastIndex)
-  const now = tracedTermAt(state, before.lastIndex)
-  if (state.lastIndex >= before.lastIndex && (now === undefined || now === old)) return undefined
+  const current = tracedTermAt(state, before.lastIndex)
+  if (state.lastIndex >= before.lastIndex && (current === undefined || current === old)) return undefined
   return say(
     `${process} discards the end of its log, with entry ${before.lastIndex} of term ${old}, and its log now ends at ${state.lastIndex}.`,
     'warn',

@@ -16,7 +16,7 @@ export interface PodLife {
   /** While the API listed the pod as a ready endpoint of a Service. Proxies follow after the endpoint lag. */
   readonly endpoints: readonly (OpenSpan & { readonly service: string })[]
   readonly primary: readonly OpenSpan[]
-  /** Its deletion was requested, and its preStop hooks began. */
+  /** When the pod's deletion was requested, and its preStop hooks began. */
   readonly deletedMs?: number | undefined
   readonly hookFailure?: string | undefined
   readonly containers: readonly ContainerStop[]
@@ -64,7 +64,7 @@ export interface StepCause {
 export interface StepChart extends Span {
   readonly label: string
   readonly result: 'held' | 'violated' | 'unknown'
-  /** Its figures, as one line. */
+  /** The step's figures, as one line. */
   readonly summary: string
   /** Why it did not hold. */
   readonly problems: readonly string[]

@@ -110,7 +110,7 @@ export interface TraceReport {
   readonly crashes?: readonly (readonly string[])[] | undefined
   /** For an application that was tested in steps. */
   readonly steps?: readonly StepChart[] | undefined
-  /** Its first row has the headings. */
+  /** The table's first row has the headings. */
   readonly table?: readonly (readonly string[])[] | undefined
   readonly notes?: readonly string[] | undefined
   /** Folded lines of text, by their heading. */
@@ -189,11 +189,11 @@ export function faultsOf({ faults, events }: Trace): readonly FaultSpan[] {
     const { atMs, process } = event
     const active = event.type === 'faults' ? event.active : []
     const own = open.filter((fault) => fault.process === process)
-    const now = active.map(
+    const current = active.map(
       (fault) => own.find(({ label }) => label === fault.label) ?? { ...fault, process, startMs: atMs },
     )
-    for (const fault of own) if (!now.includes(fault)) ended.push({ ...fault, endMs: atMs })
-    open = [...open.filter((fault) => !own.includes(fault)), ...now]
+    for (const fault of own) if (!current.includes(fault)) ended.push({ ...fault, endMs: atMs })
+    open = [...open.filter((fault) => !own.includes(fault)), ...current]
   }
   return [...ended, ...open].sort((a, b) => a.startMs - b.startMs)
 }

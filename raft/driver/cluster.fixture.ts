@@ -271,10 +271,13 @@ export class SimCluster {
   async injectFault(random: Random): Promise<void> {
     const member = pick(random, this.members)
     const kind = random.int(6)
-    if (!member.isUp) member.start()
-    else if (kind === 0) member.kill()
-    else if (kind === 1) member.cutPower()
-    else if (kind === 2 && member.process) {
+    if (!member.isUp) {
+      member.start()
+    } else if (kind === 0) {
+      member.kill()
+    } else if (kind === 1) {
+      member.cutPower()
+    } else if (kind === 2 && member.process) {
       const { process } = member
       this.world.pause(process)
       await this.load(random.int(900), 7)
@@ -286,6 +289,8 @@ export class SimCluster {
     } else if (kind === 4) {
       const other = pick(random, this.members)
       if (other !== member) this.world.network.links.cut(member.member.name, other.member.name)
-    } else this.heal()
+    } else {
+      this.heal()
+    }
   }
 }

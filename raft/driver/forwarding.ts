@@ -119,7 +119,9 @@ export class Forwarding {
       this.#queue.push(sent)
       sometimes('raft: a forwarded command is rejected and retried')
       this.#refusedUntilMs = this.#options.clock.monotonicMs() + refusedMs
-    } else this.#finish(sent, result)
+    } else {
+      this.#finish(sent, result)
+    }
   }
 
   /** Handles a leader change. The old leader may have appended commands without responding. */

@@ -277,8 +277,9 @@ export class RaftSafety {
 
   #checkMessage(name: string, disk: Disk, message: WireMessage): void {
     const { from, to, term } = message
-    if (message.type === 'append') this.#checkEntries(name, message.prevTerm, message.entries)
-    else if (message.type === 'append-accepted') {
+    if (message.type === 'append') {
+      this.#checkEntries(name, message.prevTerm, message.entries)
+    } else if (message.type === 'append-accepted') {
       if (disk.term < term || !this.#holds(from, { term, index: message.matchIndex }))
         this.#violate(
           'durability',

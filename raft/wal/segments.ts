@@ -206,8 +206,11 @@ export class SegmentAllocator {
       this.#inFlight -= 1
       if (this.#isClosed) {
         if (this.#inFlight === 0) this.#onIdle?.()
-      } else if (error) this.#options.onError(error)
-      else this.#guard(then)
+      } else if (error) {
+        this.#options.onError(error)
+      } else {
+        this.#guard(then)
+      }
     })
   }
 

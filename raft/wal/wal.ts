@@ -146,8 +146,9 @@ export class Wal {
     bytes.set(file.read(lastFrameAt, position - lastFrameAt))
     file.write(bytes, lastFrameAt)
     file.sync((error) => {
-      if (error) this.#fail(error)
-      else {
+      if (error) {
+        this.#fail(error)
+      } else {
         if (this.#currentRef) this.#currentRef.hasDurablePreamble = true
         done()
       }

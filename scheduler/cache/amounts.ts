@@ -39,10 +39,13 @@ function amountsOfQuantities(resources: Resources): Amounts {
   let ephemeralBytes = 0
   let scalars: Map<string, number> | undefined
   for (const [name, quantity] of resources) {
-    if (name === 'cpu') milliCpu = toMilli(quantity)
-    else if (name === 'memory') memoryBytes = toWhole(quantity)
-    else if (name === 'ephemeral-storage') ephemeralBytes = toWhole(quantity)
-    else if (name !== 'pods') {
+    if (name === 'cpu') {
+      milliCpu = toMilli(quantity)
+    } else if (name === 'memory') {
+      memoryBytes = toWhole(quantity)
+    } else if (name === 'ephemeral-storage') {
+      ephemeralBytes = toWhole(quantity)
+    } else if (name !== 'pods') {
       scalars ??= new Map()
       scalars.set(name, toWhole(quantity))
     }

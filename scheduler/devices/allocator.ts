@@ -41,7 +41,7 @@ export interface Alternative {
   readonly claim: WantedClaim
   /** `request` or `request/alternative` */
   readonly name: string
-  /** Its position among the alternatives. */
+  /** The position among the request's alternatives. */
   readonly rank: number
   readonly request: ExactDeviceRequest
 }

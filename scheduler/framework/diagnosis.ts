@@ -37,8 +37,9 @@ export function pendingPlugins(diagnosis: Diagnosis): ReadonlySet<string> {
 /** The event text. `postFilterMessage` is appended as it is. */
 export function formatDiagnosis(diagnosis: Diagnosis, postFilterMessage = ''): string {
   let text = `0/${diagnosis.nodesTotal} nodes are available:`
-  if (diagnosis.preFilterMessage !== '') text += ` ${diagnosis.preFilterMessage}.`
-  else {
+  if (diagnosis.preFilterMessage !== '') {
+    text += ` ${diagnosis.preFilterMessage}.`
+  } else {
     const histogram = reasonHistogram(diagnosis)
     if (histogram.length > 0) text += ` ${histogram.join(', ')}.`
   }

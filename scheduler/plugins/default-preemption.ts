@@ -36,12 +36,12 @@ interface Preemption {
 export function defaultPreemption(handle: Handle): Plugin {
   const preemptions = new Map<string, Preemption>()
   const isUnseen = (victim: PodInfo): boolean => {
-    const now = handle.podNow(victim)
-    if (now === undefined || !handle.isOnNode(victim)) return false
+    const latest = handle.podNow(victim)
+    if (latest === undefined || !handle.isOnNode(victim)) return false
     // If a victim was already terminating, wait until the informer shows its DisruptionTarget condition.
     // Otherwise the victim would be chosen again at once.
-    const isUnchanged = now.metadata.resourceVersion === victim.pod.metadata.resourceVersion
-    return now.metadata.deletionTimestamp === undefined || (isUnchanged && !isPreempted(victim))
+    const isUnchanged = latest.metadata.resourceVersion === victim.pod.metadata.resourceVersion
+    return latest.metadata.deletionTimestamp === undefined || (isUnchanged && !isPreempted(victim))
   }
   const isInFlight = ({ isEvicting, victims }: Preemption) => isEvicting || victims.some(isUnseen)
   const start = (pod: PodInfo, candidate: PreemptionCandidate, decision: AbortController) => {
@@ -86,8 +86,8 @@ export function defaultPreemption(handle: Handle): Plugin {
       signal.throwIfAborted()
       if (best === undefined || decision === undefined) return nothingFound(handle, found.rejections)
       // Do not preempt for a pod that was deleted or bound during the extender calls.
-      const now = handle.podNow(pod)
-      if (now && !now.spec.nodeName && !now.metadata.deletionTimestamp) start(pod, best, decision)
+      const latest = handle.podNow(pod)
+      if (latest && !latest.spec.nodeName && !latest.metadata.deletionTimestamp) start(pod, best, decision)
       return { nominatedNodeName: best.nodeName, message: '' }
     },
   }

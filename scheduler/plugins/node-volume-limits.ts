@@ -25,8 +25,9 @@ function csiVolumesOf(view: StorageView, pod: PodInfo): ReadonlyMap<string, Read
     if (claim === undefined) continue
     const volumeName = claim.spec.volumeName ?? ''
     const csi = view.volume(volumeName)?.spec.csi
-    if (csi !== undefined) add(csi.driver, csi.volumeHandle)
-    else if (volumeName === '') {
+    if (csi !== undefined) {
+      add(csi.driver, csi.volumeHandle)
+    } else if (volumeName === '') {
       const provisioner = view.storageClass(claimClassOf(claim))?.provisioner
       if (provisioner !== undefined) add(provisioner, `${pod.namespace}/${claimName}`)
     }

@@ -92,7 +92,7 @@ export function volumeBinding(handle: Handle): Plugin {
       const findings = slot.read(state)
       const volumes = findings?.byNode.get(nodeName)
       if (findings === undefined || volumes === undefined) return undefined
-      if (volumes.ties.length + volumes.provisions.length === 0) return undefined
+      if (volumes.bindings.length + volumes.provisions.length === 0) return undefined
       findings.assumed = assume(view, volumes)
       state.waitsForOthers = true
       return undefined
@@ -122,12 +122,12 @@ export function volumeBinding(handle: Handle): Plugin {
   }
 }
 
-function assume(view: StorageView, { ties, provisions, node }: Placement): Assumed {
-  const volumes = ties.map(({ claim, volume }) => volumeBoundTo(volume, claim))
+function assume(view: StorageView, { bindings, provisions, node }: Placement): Assumed {
+  const volumes = bindings.map(({ claim, volume }) => volumeBoundTo(volume, claim))
   const claims = provisions.map((claim) => withAnnotation(claim, selectedNodeAnnotation, node.metadata.name))
   for (const volume of volumes) view.assumeVolume(volume)
   for (const claim of claims) view.assumeClaim(claim)
-  return { volumes, claims, awaited: [...ties.map(({ claim }) => claim), ...claims], node }
+  return { volumes, claims, awaited: [...bindings.map(({ claim }) => claim), ...claims], node }
 }
 
 /** Each write carries the observed resourceVersion, so a concurrent binding causes a Conflict. */

@@ -151,8 +151,9 @@ export class SchedulingQueue {
       return
     }
     pod.info = next
-    if (this.#active.get(next.uid)) this.#active.set(pod)
-    else if (this.#unschedulable.get(next.uid)) {
+    if (this.#active.get(next.uid)) {
+      this.#active.set(pod)
+    } else if (this.#unschedulable.get(next.uid)) {
       for (const change of changes) {
         if (this.#requeueIfRelevant(pod, change)) break
       }
@@ -208,15 +209,18 @@ export class SchedulingQueue {
     pod.sequence = this.#sequence()
     pod.rejectedBy = outcome.rejectedBy
     pod.pendingOn = outcome.pendingOn
-    if (outcome.rejectedBy.size === 0) pod.errors += 1
-    else {
+    if (outcome.rejectedBy.size === 0) {
+      pod.errors += 1
+    } else {
       pod.errors = 0
       pod.rejections += 1
     }
     pod.backoffUntilMs = this.#nowMs() + this.#backoffMs(pod)
-    if (isWanted) this.#activate(pod)
-    else if (outcome.rejectedBy.size === 0 || changes === 'overtaken') this.#wait(pod)
-    else {
+    if (isWanted) {
+      this.#activate(pod)
+    } else if (outcome.rejectedBy.size === 0 || changes === 'overtaken') {
+      this.#wait(pod)
+    } else {
       this.#park(pod)
       for (const change of changes) {
         if (this.#requeueIfRelevant(pod, change)) break

@@ -161,8 +161,9 @@ function needsOf(request: TxnRequest): Need[] {
     range: toKeyRange(key, rangeEnd),
   }))
   for (const operation of [...request.success, ...request.failure]) {
-    if (operation.type === 'txn') needs.push(...needsOf(operation.request))
-    else {
+    if (operation.type === 'txn') {
+      needs.push(...needsOf(operation.request))
+    } else {
       const keyRange = toKeyRange(operation.key, operation.type === 'put' ? undefined : operation.rangeEnd)
       if (operation.type === 'range' || operation.prevKv) needs.push({ access: 'read', range: keyRange })
       if (operation.type !== 'range') needs.push({ access: 'write', range: keyRange })

@@ -242,10 +242,11 @@ export class CallRouter {
     const { kind, attempted, timeoutMs } = call.request
     const late = `no response within ${timeoutMs} ms`
     sometimes('store client: a sent write times out', kind === 'write' && call.at !== undefined)
-    if (kind === 'write' && call.at) this.#fail(call, unknownOutcome(call, late))
-    else if (call.at)
+    if (kind === 'write' && call.at) {
+      this.#fail(call, unknownOutcome(call, late))
+    } else if (call.at) {
       this.#fail(call, new StoreError('timeout', `${attempted()}: ${late} from ${call.at.name}`))
-    else {
+    } else {
       this.#fail(
         call,
         call.lastError ??

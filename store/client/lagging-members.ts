@@ -11,10 +11,7 @@ interface Member {
 }
 
 export class LaggingMembers {
-  /**
-   * For each member, the revision that it must reach to be current, and the time since which another member
-   * has had that revision.
-   */
+  /** The revision that each member must reach, and when that goal was set from the newest of all members. */
   readonly #goals = new WeakMap<Member, { readonly revision: number; readonly sinceMs: number }>()
   readonly #lagging = new WeakSet<Member>()
 
@@ -24,12 +21,15 @@ export class LaggingMembers {
 
   /** Call this when `member` has just reported its revision. */
   update(member: Member, all: readonly Member[], nowMs: number): void {
+    // A member whose revision is unknown never counts as lagging.
     const { revision = Number.POSITIVE_INFINITY, slowdown } = member
     const newest = Math.max(...all.map((each) => each.revision ?? 0))
     const goal = this.#goals.get(member)
     if (goal === undefined || revision >= Math.min(goal.revision, newest)) {
       this.#lagging.delete(member)
       this.#goals.set(member, { revision: newest, sinceMs: nowMs })
-    } else if (nowMs - goal.sinceMs >= stretchMs(deadlinesMs.ping, slowdown)) this.#lagging.add(member)
+    } else if (nowMs - goal.sinceMs >= stretchMs(deadlinesMs.ping, slowdown)) {
+      this.#lagging.add(member)
+    }
   }
 }

@@ -365,8 +365,9 @@ class NativeClient implements StoreClient {
         this.#streams.delete(ended)
       },
     })
-    if (this.#isClosed) stream.fail(new StoreError('closed', 'the store client is closed'))
-    else if (this.#streams.size >= watchesMax) {
+    if (this.#isClosed) {
+      stream.fail(new StoreError('closed', 'the store client is closed'))
+    } else if (this.#streams.size >= watchesMax) {
       stream.fail(
         new StoreError('too-many-requests', `this client has reached the limit of ${watchesMax} watches`),
       )

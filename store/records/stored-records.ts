@@ -117,9 +117,9 @@ export class StoredRecords implements RecordReader {
         if (recordId === undefined) {
           // A mark directly follows its block. An orphaned mark means that a crash lost the mark's deletion
           // but kept the block's.
-          if (held && isSame(key, markKey(held.first)))
+          if (held && isSame(key, markKey(held.first))) {
             this.#found(held, visit, this.#liveIn(value, held.first))
-          else {
+          } else {
             this.#found(held, visit)
             later.push({ key, value: undefined })
           }

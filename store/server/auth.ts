@@ -140,8 +140,11 @@ export class AuthOperations {
     const lead = index === undefined ? Number.POSITIVE_INFINITY : index - this.#state.index
     if (index === undefined || lead > tokenLeadMax || (lead > 0 && this.#tokenWaits >= tokenWaitsMax)) {
       respond(invalidToken())
-    } else if (lead <= 0) use()
-    else this.#awaitToken(index, use, respond)
+    } else if (lead <= 0) {
+      use()
+    } else {
+      this.#awaitToken(index, use, respond)
+    }
   }
 
   #awaitToken(index: number, use: () => void, respond: (error: StoreError) => void): void {
@@ -426,9 +429,11 @@ export class AuthOperations {
     const tokenPrefix = newTokenPrefix({ bytes: (length) => this.#platform.crypto.randomBytes(length) })
     const action = { type: 'authenticate', user, tokenPrefix } as const
     this.#replica.propose({ kind: 'auth', action }, (result) => {
-      if (result instanceof Error) respond(result)
-      else if (result.auth?.revision !== authRevision) again()
-      else {
+      if (result instanceof Error) {
+        respond(result)
+      } else if (result.auth?.revision !== authRevision) {
+        again()
+      } else {
         const token = this.#jwt?.issue({ user, authRevision }) ?? tokenOf(tokenPrefix, result.auth.index)
         respond(token instanceof StoreError ? token : { revision: result.revision, token })
       }

@@ -40,7 +40,10 @@ export class DataDirectoryError extends Error {
   }
 }
 
-/** `etcdctl member add` prints no token, so for a member that joins, the default matches every cluster. */
+/**
+ * A member that joins has no token, because `etcdctl member add` prints none. Its directory is therefore
+ * accepted with this default token, whatever its cluster.
+ */
 export const defaultClusterToken = 'etcd-cluster'
 
 function hex16(digest: Uint8Array): string {
@@ -95,7 +98,8 @@ export function findIdentity(
   const found = readIdentity(platform.disk, directory)
   if (!found) return undefined
   const refuse = (message: string) => new DataDirectoryError({ code: 'foreign', directory, message })
-  if (found.clusterId !== wanted.clusterId && !(found.joined && clusterToken === defaultClusterToken)) {
+  const hasJoinedWithoutToken = found.joined && clusterToken === defaultClusterToken
+  if (found.clusterId !== wanted.clusterId && !hasJoinedWithoutToken) {
     throw refuse(
       `it belongs to cluster ${found.clusterId} (member ${found.name}), not to ${wanted.clusterId}, the cluster of ` +
         `token ${JSON.stringify(clusterToken)}. Use another directory or the correct --initial-cluster-token.`,
@@ -110,12 +114,13 @@ export function findIdentity(
   return found
 }
 
+/** What a running cluster tells a member that joins it. */
+type JoinResult = MemberIdentity['joined'] & Pick<MemberIdentity, 'memberId' | 'clusterId'>
+
 /** Creates the identity in an empty directory. Pass `joined` if a running cluster assigned the id. */
 export function createIdentity(
   platform: IdentityPlatform,
-  options: IdentityOptions & {
-    readonly joined?: MemberIdentity['joined'] & Pick<MemberIdentity, 'memberId' | 'clusterId'>
-  },
+  options: IdentityOptions & { readonly joined?: JoinResult },
 ): MemberIdentity {
   const { directory, name, clusterToken, joined } = options
   const clusterId = joined?.clusterId ?? clusterIdOf(platform.crypto, clusterToken)

@@ -138,12 +138,15 @@ export class MemberOperations {
     const { raft, machine } = this.#replica
     const refused = refusal(() => machine.state.auth.checkAdmin(caller))
     const { role, confState } = raft.status()
-    if (refused) respond(refused)
-    else if (role !== 'leader') respond(new NotLeader(this.#replica.leaderHint()))
-    else if (id === raft.id) respond(true)
-    else if (!confState.voters.some((voter) => voter === id))
+    if (refused) {
+      respond(refused)
+    } else if (role !== 'leader') {
+      respond(new NotLeader(this.#replica.leaderHint()))
+    } else if (id === raft.id) {
+      respond(true)
+    } else if (!confState.voters.some((voter) => voter === id)) {
       respond(new StoreError('not-leader-transferee', `${id} is not a voting member`))
-    else {
+    } else {
       raft.transferLeadership(toMemberId(id)).then(
         () => respond(true),
         (error: unknown) => respond(new StoreError('timeout', String(error))),
@@ -168,9 +171,11 @@ export class MemberOperations {
       if (result === 'not-leader') this.#later(request, deadlineMs, respond)
       else respond(result)
     }
-    if (role === 'leader') this.#handleOnLeader(request, done)
-    else if (leaderId === undefined || timeoutMs <= 0) this.#later(request, deadlineMs, respond)
-    else {
+    if (role === 'leader') {
+      this.#handleOnLeader(request, done)
+    } else if (leaderId === undefined || timeoutMs <= 0) {
+      this.#later(request, deadlineMs, respond)
+    } else {
       const cells = [encodeRequest(request)]
       peerRequests.requestPeer({ to: leaderId, name: peerRequestName, cells, timeoutMs }, (responded) => {
         done(

@@ -123,7 +123,9 @@ export class Proposals {
       if (result instanceof StoreError) {
         this.#failedCount += 1
         respond(result)
-      } else respond(result.ok ? result : result.refusal)
+      } else {
+        respond(result.ok ? result : result.refusal)
+      }
     })
   }
 }

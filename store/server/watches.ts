@@ -58,9 +58,11 @@ export class Watches {
   /** Call periodically. A process pause (`hasStalled`) does not count as time without a leader. */
   tick(nowMs: number, hasStalled: boolean): void {
     const { leaderlessMs } = this.#options
-    if (this.#replica.hasLeader) this.#leaderlessSinceMs = undefined
-    else if (hasStalled || this.#leaderlessSinceMs === undefined) this.#leaderlessSinceMs = nowMs
-    else if (nowMs - this.#leaderlessSinceMs >= stretchMs(leaderlessMs, this.#replica.raft.slowdown)) {
+    if (this.#replica.hasLeader) {
+      this.#leaderlessSinceMs = undefined
+    } else if (hasStalled || this.#leaderlessSinceMs === undefined) {
+      this.#leaderlessSinceMs = nowMs
+    } else if (nowMs - this.#leaderlessSinceMs >= stretchMs(leaderlessMs, this.#replica.raft.slowdown)) {
       this.hub.endAll(new StoreError('no-leader', 'this member has lost its leader'))
     }
     if (this.#replica.isCorrupt || (this.#replica.isOvertaken && !hasStalled))

@@ -306,8 +306,11 @@ export class WatchHub {
       if (watcher.next < source.compactRevision) {
         sometimes('store: a watch ends as compacted')
         this.#end(watcher, compactedError(watcher.next, source.compactRevision))
-      } else if (watcher.next > source.revision) this.#becomeSynced(watcher)
-      else waiting.add(watcher)
+      } else if (watcher.next > source.revision) {
+        this.#becomeSynced(watcher)
+      } else {
+        waiting.add(watcher)
+      }
     }
     while (waiting.size > 0) {
       const cursors = Array.from(waiting, ({ next }) => next)

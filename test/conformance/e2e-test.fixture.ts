@@ -39,8 +39,9 @@ const tests: Readonly<Record<string, () => Promise<string>>> = {
   'is optional': async () => 'failed',
 }
 
-if (process.argv.includes('--version')) console.log('v1.33.0')
-else {
+if (process.argv.includes('--version')) {
+  console.log('v1.33.0')
+} else {
   const SpecReports = []
   for (const [LeafNodeText, run] of Object.entries(tests)) {
     const matches = (pattern: string) =>

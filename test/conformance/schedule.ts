@@ -32,7 +32,9 @@ export function planSchedule(tests: readonly E2eTest[], earlier: readonly Result
       if (last !== undefined && last.seconds + secondsOf(name) <= batchSeconds) {
         last.names.push(name)
         last.seconds += secondsOf(name)
-      } else batches.push({ names: [name], seconds: secondsOf(name) })
+      } else {
+        batches.push({ names: [name], seconds: secondsOf(name) })
+      }
     }
     return batches.map((batch) => batch.names)
   }

@@ -10,8 +10,9 @@ export async function shownBy(reportPath: string): Promise<string> {
   try {
     await page.goto(pathToFileURL(reportPath).href)
     const lines: string[] = []
-    if (reportPath.endsWith('doctor.html')) lines.push(await page.innerText('#alert .summary .title'))
-    else {
+    if (reportPath.endsWith('doctor.html')) {
+      lines.push(await page.innerText('#alert .summary .title'))
+    } else {
       await page.locator('.frame-info .frame-path', { hasText: /\w/ }).waitFor()
       while (lines.length < rankedCount) {
         lines.push((await page.innerText('.frame-info')).replace(/\s+/g, ' '))

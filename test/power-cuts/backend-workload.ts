@@ -24,20 +24,22 @@ export const backendWorkload: PowerCutWorkload = {
     for (const [index, batch] of batchesOf(seed).entries()) {
       backend.write(batch)
       const step = random.int(40)
-      if (step < 4)
+      if (step < 4) {
         checkpoint ??= promisify(backend.checkpoint.bind(backend))().then(() => {
           report(`durable ${index + 1}`)
           checkpoint = undefined
         })
-      else if (step === 4)
+      } else if (step === 4) {
         compaction ??= promisify(backend.compactRange.bind(backend))(everything).then(() => {
           compaction = undefined
         })
-      else if (step === 5) {
+      } else if (step === 5) {
         await Promise.all([checkpoint, compaction])
         await backend.close()
         backend = await open(directory)
-      } else if (step < 20) await sleep(createNodeClock(), random.int(20))
+      } else if (step < 20) {
+        await sleep(createNodeClock(), random.int(20))
+      }
     }
     await Promise.all([checkpoint, compaction])
     await backend.close()

@@ -134,9 +134,11 @@ class Translator {
     if (before.role !== 'leader') {
       this.#leaders.set(term, member.name)
       this.#write(member, this.#imageOf(state), 'Lead')
-    } else if (last.index > before.last.index && proposed)
+    } else if (last.index > before.last.index && proposed) {
       this.#write(member, this.#imageOf(state), 'ProposeChange', this.#confOf(proposed))
-    else if (last.index > before.last.index) this.#write(member, this.#imageOf(state), 'Propose')
+    } else if (last.index > before.last.index) {
+      this.#write(member, this.#imageOf(state), 'Propose')
+    }
     if (before.round && before.round.id !== round?.id) {
       this.#step(member, 'Read', before.round.index)
       member.hasConfirmedRead = true

@@ -59,7 +59,9 @@ export function withoutPasses(output: string): string {
     const indent = /^( *)ok \d+\b(?!.*# SKIP)/.exec(line)?.[1]
     if (indent === undefined) {
       if (!/^\s*(\d+\.\.\d+|# cpu: .*|\d+% · .*)?$/.test(line)) kept.push(line)
-    } else if (kept.at(-1)?.startsWith(`${indent}# Subtest`)) kept.pop()
+    } else if (kept.at(-1)?.startsWith(`${indent}# Subtest`)) {
+      kept.pop()
+    }
   }
   return kept.join('\n')
 }

@@ -110,8 +110,9 @@ export function evaluateAdmissionPolicy(
   const annotations: { key: string; value: string }[] = []
   for (const { name, program } of policy.auditAnnotations) {
     const result = budget.evaluate(program, variables)
-    if ('failure' in result) failures.push({ message: result.failure, reason: 'Invalid' })
-    else if (typeof result.value === 'string' && result.value.trim() !== '') {
+    if ('failure' in result) {
+      failures.push({ message: result.failure, reason: 'Invalid' })
+    } else if (typeof result.value === 'string' && result.value.trim() !== '') {
       annotations.push({ key: name, value: result.value.trim() })
     }
   }

@@ -109,7 +109,7 @@ export function exposeLevels(metrics: Metrics, flow: { describe(): readonly Leve
   const nominal = gauge('nominal_limit_seats', 'Nominal seats of the priority level.')
   const lower = gauge('lower_limit_seats', 'Seats that the priority level never lends.')
   const upper = gauge('upper_limit_seats', 'Maximum seats, including borrowed ones.')
-  const now = gauge('current_limit_seats', 'Seats currently available to the priority level.')
+  const currentLimit = gauge('current_limit_seats', 'Seats currently available to the priority level.')
   const inUse = gauge('current_executing_seats', 'Seats in use.')
   const waiting = gauge('current_inqueue_requests', 'Queued requests.')
   metrics.collect(() => {
@@ -118,7 +118,7 @@ export function exposeLevels(metrics: Metrics, flow: { describe(): readonly Leve
       nominal.set(config.nominalSeats, labels)
       lower.set(config.lowerSeats, labels)
       upper.set(config.upperSeats, labels)
-      now.set(config.isExempt ? config.upperSeats : seatsNow, labels)
+      currentLimit.set(config.isExempt ? config.upperSeats : seatsNow, labels)
       inUse.set(seatsInUse, labels)
       waiting.set(queued, labels)
     }

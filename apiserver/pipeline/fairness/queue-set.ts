@@ -124,7 +124,9 @@ export class QueueSet<W extends QueuedRequest> {
     for (const queue of this.#queues.values()) {
       if (queue.waiting.length > 0) {
         if (!next || queue.tag < next.tag) next = queue
-      } else if (queue.load === 0 && queue.tag <= this.#now) this.#queues.delete(queue.number)
+      } else if (queue.load === 0 && queue.tag <= this.#now) {
+        this.#queues.delete(queue.number)
+      }
     }
     return next
   }

@@ -75,9 +75,11 @@ export async function issueWorkerCertificates(
   machine: MachineRecord,
 ): Promise<PkiFiles> {
   const files = readPkiFiles(platform.files, dir, publicFiles)
-  for (const spec of planCertificates(
-    replan(cluster, { machine: { ...machine, role: 'worker' }, shape: machineShape('worker', false) }),
-  )) {
+  const worker = replan(cluster, {
+    machine: { ...machine, role: 'worker' },
+    shape: machineShape('worker', false),
+  })
+  for (const spec of planCertificates(worker)) {
     const { certificate, privateKey } = await certificates.issue(spec)
     files[`${spec.name}.key`] = privateKey
     files[`${spec.name}.crt`] = certificate

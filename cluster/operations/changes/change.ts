@@ -1,4 +1,4 @@
-/** The operation that changes a running cluster: it observes for the plans, and performs their steps. */
+/** Changes a running cluster: gathers the facts that the planners need, and performs their steps. */
 import { nodes } from '../../../lib/api/core/node.ts'
 import { pods } from '../../../lib/api/core/pod.ts'
 import { isNotFound } from '../../../lib/api/meta/status.ts'
@@ -38,12 +38,14 @@ export function changeOperation(
   managed: ManagedCluster,
   change: Exclude<ChangeIntent, Reset | KeyRotation>,
 ): ClusterOperation<Facts, ChangeStep> {
-  const drains = 'isForced' in change && !change.isForced
+  const isRemoval = change.kind === 'node remove' || change.kind === 'machine remove'
+  const isDraining = isRemoval && !change.isForced
   return {
     observe: (timeoutMs) => observe(managed, change, timeoutMs),
     plan: (facts, progress) => planChange(facts, change, progress),
     perform: (step, timeoutMs) => perform(managed, step, timeoutMs),
-    ...(drains && {
+    ...(isDraining && {
+      // There is nothing to undo. The text tells the user what remains.
       undo: async () => 'nothing was removed, but its node may stay cordoned (--force skips the drain)',
     }),
   }
@@ -66,6 +68,7 @@ function planChange(
     case 'node add':
       return planNodeAdd(facts, change.name, progress)
     case 'node remove':
+      // Only the removal of a local machine has `aside`, the place for its store member's data.
       return 'aside' in change
         ? planLocalMachineRemove(facts, change, progress)
         : planNodeRemove(facts, change, progress)
@@ -83,9 +86,11 @@ function planChange(
 
 async function observe(managed: ManagedCluster, change: ChangeIntent, timeoutMs: number): Promise<Facts> {
   const { platform, supervisor, paths } = managed
-  const concernsStore =
-    'aside' in change || (change.kind !== 'certificate renewal' && !change.kind.startsWith('node'))
-  // Refresh the registry, because a machine that was removed a moment ago must not add its member again.
+  const movesMemberData = 'aside' in change
+  const isNodeChange = change.kind === 'node add' || change.kind === 'node remove'
+  const concernsStore = movesMemberData || (!isNodeChange && change.kind !== 'certificate renewal')
+  // A change that changes nothing refreshes the registry of machines. A machine that was removed a moment ago
+  // must not add its member again.
   if (concernsStore) await supervisor.remote?.changeRegistry((registry) => registry, timeoutMs)
   if (managed.cluster.isRemoved) throw removedError(managed.cluster)
   const members =
@@ -164,16 +169,18 @@ async function perform(managed: ManagedCluster, step: ChangeStep, timeoutMs: num
   }
 }
 
-/** Evicted pods end only if their kubelet runs and reaches the API. */
+/**
+ * Drains the node. If that fails, it reports a stopped or unreachable kubelet as the cause, because evicted
+ * pods cannot terminate without their kubelet.
+ */
 async function drain(managed: ManagedCluster, node: string): Promise<void> {
   const { platform, supervisor, cluster } = managed
   try {
     await withApi(platform, managed, (api) => drainNode(api, nodeNameOfId(cluster, node)))
   } catch (error) {
-    requireNoObstacle(
-      `cannot drain ${node}`,
-      affecting(obstaclesIn(cluster, await supervisor.status()), [node]),
-    )
+    const obstacles = affecting(obstaclesIn(cluster, await supervisor.status()), [node])
+    // An obstacle explains the failure better than the original error does.
+    requireNoObstacle(`cannot drain ${node}`, obstacles)
     throw error
   }
 }
@@ -230,7 +237,8 @@ async function drainNode(api: ComponentClient, name: string): Promise<void> {
 
 /** @throws Error */
 async function requireReadyNode(api: ComponentClient, name: string): Promise<void> {
-  if (!namesOfReadyNodes(await api.resource(nodes).list()).includes(name)) throw new Error('it is not Ready')
+  if (!namesOfReadyNodes(await api.resource(nodes).list()).includes(name))
+    throw new Error(`node ${name} is not Ready`)
 }
 
 async function deleteNode(api: ComponentClient, name: string): Promise<void> {

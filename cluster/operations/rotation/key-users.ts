@@ -54,7 +54,7 @@ export async function findUnsignedSecret(api: ComponentClient): Promise<string |
 /** A copy of a CA file that the control plane keeps up to date. */
 export interface PublishedBundle {
   readonly ca: 'ca' | 'front-proxy-ca'
-  /** Its kind, namespace and name. */
+  /** The kind, namespace and name of the object that holds the copy. */
   readonly object: string
   readonly bundle: string
 }

@@ -152,8 +152,9 @@ export class CertificateStore {
       const pair = await this.#x509.createTokenKey()
       this.#files.write(`${this.#pki}/sa.key`, pair.privateKey, { mode: 0o600, isDurable: true })
       this.#files.write(`${this.#pki}/sa.pub`, pair.publicKey)
-    } else if (this.#x509.publicKeyIn(this.#read('sa.pub')) === undefined)
+    } else if (this.#x509.publicKeyIn(this.#read('sa.pub')) === undefined) {
       this.#files.write(`${this.#pki}/sa.pub`, publicKey)
+    }
   }
 
   /**

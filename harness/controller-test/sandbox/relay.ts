@@ -16,26 +16,29 @@ const options = { allowHalfOpen: true, noDelay: true }
 const retryMs = 25
 
 /**
- * Opens a relay. A connection is closed if its target refuses it for longer than `patienceMs`. The relay
- * waits for a restarting webhook server, because the built-in controllers would otherwise back off, and that
- * delay would look like a bug in the user's controller.
+ * Opens a relay. It retries a refused connection for up to `retryForMs`, and then closes the client's
+ * connection. The retries cover the restart of a webhook server. Without them, the built-in controllers would
+ * back off, and that delay would look like a bug in the user's controller.
  */
 export async function openSandboxRelay(
   from: RelayAddress,
   target: () => RelayAddress,
-  patienceMs = 0,
+  retryForMs = 0,
 ): Promise<Relay> {
   const clients = new Set<Socket>()
   const forward = async (client: Socket): Promise<void> => {
-    for (let waitedMs = 0; waitedMs <= patienceMs && !client.destroyed; waitedMs += retryMs) {
-      const other = connect({ ...target(), ...options })
-      if (await once(other, 'connect').catch(() => undefined)) {
-        other
-          .on('error', () => client.destroy())
-          .pipe(client)
-          .pipe(other)
-        if (client.destroyed) other.destroy()
-        client.once('close', () => other.destroySoon())
+    for (let waitedMs = 0; waitedMs <= retryForMs && !client.destroyed; waitedMs += retryMs) {
+      const upstream = connect({ ...target(), ...options })
+      const isConnected = await once(upstream, 'connect').then(
+        () => true,
+        () => false,
+      )
+      if (isConnected) {
+        upstream.on('error', () => client.destroy())
+        upstream.pipe(client)
+        client.pipe(upstream)
+        if (client.destroyed) upstream.destroy()
+        client.once('close', () => upstream.destroySoon())
         return
       }
       await pause(retryMs, undefined, { ref: false })

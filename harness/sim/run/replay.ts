@@ -34,8 +34,10 @@ export async function replayRun(kept: Run, options: Pick<LayerRunOptions, 'onSta
 /** A warning if the replay ended with another result, or with the violation of another checker. */
 export function changeOfVerdict(kept: Run, replayed: Run): string | undefined {
   const before = verdictText(kept)
-  const now = verdictText(replayed)
-  return before === now ? undefined : `the verdict has changed: it was saved as ${before}, and is now ${now}`
+  const after = verdictText(replayed)
+  return before === after
+    ? undefined
+    : `the verdict has changed: it was saved as ${before}, and is now ${after}`
 }
 
 function verdictText({ verdict: { result, violations } }: Run): string {

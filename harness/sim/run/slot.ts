@@ -115,8 +115,9 @@ export class Slot {
   #fail(incarnation: Incarnation, error: unknown, phase: 'start' | 'run'): void {
     if (this.#incarnation !== incarnation) return
     const what = `${this.name} ${phase === 'start' ? 'cannot start' : 'ended'}: ${messageOf(error)}`
-    if (this.#options.isExpected(error, phase)) this.#world.log(this.name, 'warn', what)
-    else {
+    if (this.#options.isExpected(error, phase)) {
+      this.#world.log(this.name, 'warn', what)
+    } else {
       if (error instanceof Error) this.#world.log(this.name, 'error', error.stack ?? '')
       this.#world.violate(what)
     }

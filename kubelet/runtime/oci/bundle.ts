@@ -194,7 +194,9 @@ async function makeImageVolumes(
       await tar('--create', original.path).finally(original.close)
       await tar('--extract', source)
       files.remove(archive)
-    } else original?.close()
+    } else {
+      original?.close()
+    }
     mounts.push({ type: 'bind', source, destination, isReadOnly: false })
   }
   return mounts

@@ -60,8 +60,9 @@ export class ContainerTracker {
     for (const path of [`${rootDir}/containers`, exits]) files.makeDirectory(path, { mode: 0o711 })
     for (const id of files.list(`${rootDir}/containers`).filter(isContainerId)) {
       const stored = readContainer(files, this.directory(id))
-      if (stored === undefined) await this.discard(id)
-      else {
+      if (stored === undefined) {
+        await this.discard(id)
+      } else {
         const record = { ...stored.record, logPath: this.#logs.pathOf(stored.record.owner) }
         this.#containers.set(id, { ...stored, record })
         this.#logs.reopen(record)

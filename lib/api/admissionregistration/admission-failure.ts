@@ -5,7 +5,7 @@
  */
 import { ApiError } from '../meta/status.ts'
 
-/** Its value is an `AdmissionFailure` in JSON. */
+/** The header's value is an `AdmissionFailure` in JSON. */
 export const admissionFailureHeader = 'skedia-admission-failure'
 
 export type AdmissionFailure = PhaseFailure | { readonly code: 'webhook-conversion-failed' }

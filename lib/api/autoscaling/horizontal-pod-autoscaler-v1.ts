@@ -25,9 +25,9 @@ function setDefaults(autoscaler: Autoscaler): Autoscaler {
 }
 
 function targetsText({ spec, status }: Autoscaler): string {
-  const now = status?.currentCPUUtilizationPercentage
+  const current = status?.currentCPUUtilizationPercentage
   const wanted = spec?.targetCPUUtilizationPercentage
-  const left = now === undefined ? unknownText : `${now}%`
+  const left = current === undefined ? unknownText : `${current}%`
   return `cpu: ${left}/${wanted === undefined ? unset : `${wanted}%`}`
 }
 

@@ -88,9 +88,11 @@ function summarizeContainers(pod: Pod, init: InitSummary): Summary {
   for (const status of [...(pod.status?.containerStatuses ?? [])].reverse()) {
     addRestarts(restarts, status)
     const { waiting, terminated, running } = status.state ?? {}
-    if ((waiting?.reason ?? '') !== '') reason = waiting?.reason ?? ''
-    else if (terminated !== undefined) reason = terminatedText(terminated)
-    else if (status.ready && running !== undefined) {
+    if ((waiting?.reason ?? '') !== '') {
+      reason = waiting?.reason ?? ''
+    } else if (terminated !== undefined) {
+      reason = terminatedText(terminated)
+    } else if (status.ready && running !== undefined) {
       hasRunning = true
       ready += 1
     }

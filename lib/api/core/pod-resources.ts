@@ -61,7 +61,9 @@ export function containerTotals(spec: PodSpec | undefined, side: ResourceSide): 
       running = addResources(running, own)
       sidecars = addResources(sidecars, own)
       starting = maxResources(starting, sidecars)
-    } else starting = maxResources(starting, addResources(sidecars, own))
+    } else {
+      starting = maxResources(starting, addResources(sidecars, own))
+    }
   }
   return maxResources(running, starting)
 }

@@ -15,8 +15,9 @@ import { base64Bytes, sizeProblems, validateImmutable, validateKeys } from './co
 import { lookupTable } from '../../platform/encoding/lookup-table.ts'
 
 function setDefaults(secret: Secret): Secret {
-  const { stringData, ...rest } = withDefaults(secret, { type: 'Opaque' })
-  if (stringData === undefined) return withDefaults(secret, { type: 'Opaque' })
+  const defaulted = withDefaults(secret, { type: 'Opaque' })
+  const { stringData, ...rest } = defaulted
+  if (stringData === undefined) return defaulted
   const encoded = Object.entries(stringData).map(([key, text]) => [
     key,
     Buffer.from(text, 'utf8').toString('base64'),
@@ -68,8 +69,9 @@ function validate(secret: Secret): FieldErrors {
 }
 
 function validateUpdate(next: Secret, previous: Secret): FieldErrors {
-  const type = next.type === previous.type ? [] : [invalidValue('type', next.type, 'field is immutable')]
-  return [...type, ...validateImmutable(next, previous)]
+  const typeErrors =
+    next.type === previous.type ? [] : [invalidValue('type', next.type, 'field is immutable')]
+  return [...typeErrors, ...validateImmutable(next, previous)]
 }
 
 export const secrets = defineKind<Secret>({

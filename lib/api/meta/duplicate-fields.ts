@@ -44,12 +44,16 @@ export function findDuplicateFields(json: string, also?: ReadonlySet<string>): r
       const isObject = token === '{'
       const path = childPath(frame)
       frames.push({ isObject, path, keys: new Set(), index: 0, key: '', expectsKey: isObject })
-    } else if (token === '}' || token === ']') frames.pop()
-    else if (frame === undefined) continue
-    else if (token === ',') {
+    } else if (token === '}' || token === ']') {
+      frames.pop()
+    } else if (frame === undefined) {
+      continue
+    } else if (token === ',') {
       if (frame.isObject) frame.expectsKey = true
       else frame.index += 1
-    } else if (frame.isObject && frame.expectsKey) readKey(frame, token, found, also)
+    } else if (frame.isObject && frame.expectsKey) {
+      readKey(frame, token, found, also)
+    }
   }
   return [...found]
 }
@@ -74,7 +78,9 @@ export function isNestedDeeper(json: Uint8Array, max: number): boolean {
     } else if (byte === openBracket || byte === openBrace) {
       depth += 1
       if (depth > max) return true
-    } else if (byte === closeBracket || byte === closeBrace) depth -= 1
+    } else if (byte === closeBracket || byte === closeBrace) {
+      depth -= 1
+    }
   }
   return false
 }

@@ -21,8 +21,9 @@ function splitTerms(text: string): string[] {
   const terms: string[] = []
   let start = 0
   for (let i = 0; i < text.length; i += 1) {
-    if (text[i] === '\\') i += 1
-    else if (text[i] === ',') {
+    if (text[i] === '\\') {
+      i += 1
+    } else if (text[i] === ',') {
       terms.push(text.slice(start, i))
       start = i + 1
     }
@@ -44,7 +45,9 @@ function unescapeValue(text: string): string {
       value += escaped
     } else if (letter === '=' || letter === ',') {
       throw new SelectorError(`unescaped special character in value: ${letter}`)
-    } else value += letter
+    } else {
+      value += letter
+    }
   }
   return value
 }

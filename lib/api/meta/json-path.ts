@@ -82,9 +82,11 @@ function closingBracket(text: string): number {
     if (quote !== '') {
       if (letter === '\\') at += 1
       else if (letter === quote) quote = ''
-    } else if (letter === '"' || letter === "'") quote = letter
-    else if (letter === '[') depth += 1
-    else if (letter === ']') {
+    } else if (letter === '"' || letter === "'") {
+      quote = letter
+    } else if (letter === '[') {
+      depth += 1
+    } else if (letter === ']') {
       depth -= 1
       if (depth === 0) return at
     }

@@ -216,8 +216,9 @@ export function updateManagedFields({
   const updated: ManagerEntry[] = []
   let known: ManagerEntry | undefined
   for (const manager of managers) {
-    if (isSameManager(manager, self)) known = manager
-    else {
+    if (isSameManager(manager, self)) {
+      known = manager
+    } else {
       const lost = unionSets(intersectSets(manager.fields, touched), intersectSets(manager.fields, removed))
       updated.push({ ...manager, fields: subtractSets(manager.fields, lost) })
     }

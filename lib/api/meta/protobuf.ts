@@ -239,7 +239,9 @@ function readRepeated(reader: ProtoReader, item: TypeSchema, wireType: number, l
     readDelimited(reader, (packed) => {
       while (!packed.isAtEnd) list.push(readValue(packed, item))
     })
-  } else list.push(readValue(reader, item))
+  } else {
+    list.push(readValue(reader, item))
+  }
 }
 
 function ownList(object: MutableObject, name: string): unknown[] {
@@ -332,8 +334,9 @@ function writeText(writer: ProtoWriter, number: number, text: string): void {
 }
 
 function writeInteger(writer: ProtoWriter, number: number, value: unknown): void {
-  if (Number.isSafeInteger(value) || !isNumber(value)) writer.signed(Number(value) || 0)
-  else {
+  if (Number.isSafeInteger(value) || !isNumber(value)) {
+    writer.signed(Number(value) || 0)
+  } else {
     const exact = BigInt(exactValue(value))
     // Releases before 0.3.0 rounded the limits of int64 to values just outside the range.
     const clamped = exact > int64Max ? int64Max : exact < int64Min ? int64Min : exact
@@ -365,8 +368,11 @@ function writeSchemaChoice(writer: ProtoWriter, kind: ScalarKind, value: unknown
   if (kind === 'schemaOrBool') {
     writeValue(writer, 2, schemaType, value)
     writeInteger(writer, 1, Number(isSchema || value === true))
-  } else if (isSchema) writeValue(writer, 1, schemaType, value)
-  else writeItems(writer, 2, kind === 'schemaOrArray' ? schemaType : { kind: 'string' }, value)
+  } else if (isSchema) {
+    writeValue(writer, 1, schemaType, value)
+  } else {
+    writeItems(writer, 2, kind === 'schemaOrArray' ? schemaType : { kind: 'string' }, value)
+  }
 }
 
 function writeScalar(writer: ProtoWriter, number: number, kind: ScalarKind, value: unknown): void {
@@ -509,9 +515,13 @@ export function openEnvelope(bytes: Uint8Array): ProtobufEnvelope {
             return true
           }),
         )
-      } else if (number === 2) raw = reader.bytes()
-      else if (number === 4) contentType = reader.text()
-      else return false
+      } else if (number === 2) {
+        raw = reader.bytes()
+      } else if (number === 4) {
+        contentType = reader.text()
+      } else {
+        return false
+      }
       return true
     })
   } catch (error) {

@@ -220,9 +220,9 @@ export function canonicalAmount(text: string): string {
  */
 export function isLegacyFormOf(stored: string, text: string): boolean {
   const before = tryParseQuantity(stored)
-  const now = tryParseQuantity(text)
-  if (!before || !now) return false
-  const isFractionalBytes = now.nano > 1024n * nanoPerUnit && now.nano % nanoPerUnit !== 0n
-  if (isFractionalBytes && before.nano === ceilDivide(now.nano, nanoPerUnit) * nanoPerUnit) return true
+  const after = tryParseQuantity(text)
+  if (!before || !after) return false
+  const isFractionalBytes = after.nano > 1024n * nanoPerUnit && after.nano % nanoPerUnit !== 0n
+  if (isFractionalBytes && before.nano === ceilDivide(after.nano, nanoPerUnit) * nanoPerUnit) return true
   return canonicalAmount(stored) === canonicalAmount(text)
 }

@@ -2,7 +2,8 @@
  * The schema table: the fields, merge strategies and protobuf field numbers of every built-in type.
  *
  * The table is stored as a string in `lib/api/generated/schema.ts`. It is parsed on first use, and
- * definitions are expanded lazily. Kinds must not import this module, so that clients never load it.
+ * definitions are expanded lazily. A module that defines a kind must not import this one, so that clients
+ * never load the table.
  *
  * Source: the Kubernetes OpenAPI document and protobuf descriptors, through tools/generate-api.ts.
  */
@@ -53,7 +54,10 @@ export interface FieldSchema {
   /** Overrides the granularity of the field's type. */
   readonly mapType: 'atomic' | 'granular' | undefined
   readonly format: string | undefined
-  /** The OpenAPI default. `{}`, `''`, `0` and `false` only indicate a non-pointer field. */
+  /**
+   * The OpenAPI default. `{}`, `''`, `0` and `false` are not real defaults. They only show that the Go field
+   * is not a pointer.
+   */
   readonly default: unknown
 }
 
@@ -93,6 +97,7 @@ type EmbeddedRow = readonly [number: number, fields: Record<string, number>, inn
 interface DefinitionRow {
   readonly f: Readonly<Record<string, FieldRow>>
   readonly i?: readonly EmbeddedRow[]
+  /** The type's GVKs, or `many` if it has more than two. Such a type is not indexed by GVK. */
   readonly g?: 'many' | readonly (readonly [group: string, version: string, kind: string])[]
   readonly a?: 1
 }
@@ -116,7 +121,7 @@ const scalarDefinitions: Readonly<Record<string, ScalarKind>> = {
   'io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaPropsOrStringArray': 'schemaOrStrings',
 }
 
-const letters: Readonly<Record<string, ScalarKind>> = {
+const scalarKindByCode: Readonly<Record<string, ScalarKind>> = {
   s: 'string',
   y: 'bytes',
   i: 'int32',
@@ -164,7 +169,7 @@ function parseType(text: string, names: readonly string[]): TypeSchema {
   const first = text[0] ?? '*'
   if (first === '[') return { kind: 'list', item: parseType(text.slice(1), names) }
   if (first === '{') return { kind: 'map', value: parseType(text.slice(1), names) }
-  if (first !== '#') return { kind: letters[first] ?? 'any' }
+  if (first !== '#') return { kind: scalarKindByCode[first] ?? 'any' }
   const name = names[Number(text.slice(1))] ?? ''
   const scalar = scalarDefinitions[name]
   return scalar === undefined ? { kind: 'struct', name } : { kind: scalar }

@@ -287,11 +287,8 @@ function allPathsOf(value: unknown, typed: Typed, addsZeros: boolean): FieldSet 
   const shape = shapeOf(value, typed)
   if (shape === atomic) return leafSet
   const children = new Map<string, FieldSet>()
-  for (const child of childrenOf(
-    addsZeros ? withOwnedZeros(value, typed.type) : value,
-    typed,
-    shape,
-  ).values())
+  const completed = addsZeros ? withOwnedZeros(value, typed.type) : value
+  for (const child of childrenOf(completed, typed, shape).values())
     children.set(child.element, allPathsOf(child.value, child.typed, addsZeros))
   return { isMember: true, children }
 }

@@ -43,8 +43,9 @@ async function collect(source: ByteSource, options: ReadAllOptions): Promise<Uin
   let sizeBytes = 0
   for (let chunk = await source.read(); chunk !== undefined; chunk = await source.read()) {
     sizeBytes += chunk.length
-    if (sizeBytes <= sizeBytesMax) chunks.push(chunk)
-    else if (sizeBytes > drainBytesMax) {
+    if (sizeBytes <= sizeBytesMax) {
+      chunks.push(chunk)
+    } else if (sizeBytes > drainBytesMax) {
       source.cancel()
       break
     }

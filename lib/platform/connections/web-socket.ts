@@ -80,8 +80,11 @@ export class WebSocket {
         await new Promise<void>((resolve, reject) => {
           this.#receiver.write(chunk, (error) => (error ? reject(error) : resolve()))
         })
-      } else if (next.isPing) await this.#send(opcodes.pong, next.payload)
-      else return next.payload
+      } else if (next.isPing) {
+        await this.#send(opcodes.pong, next.payload)
+      } else {
+        return next.payload
+      }
     }
   }
 

@@ -62,7 +62,9 @@ export function objectIdText(element: DerElement | undefined): string {
     if (parts.length === 0) {
       const first = Math.min(2, Math.floor(value / 40))
       parts.push(first, value - first * 40)
-    } else parts.push(value)
+    } else {
+      parts.push(value)
+    }
     value = 0
   }
   return parts.join('.')

@@ -14,9 +14,11 @@ export function canonicalPath(files: Pick<Files, 'stat' | 'readLink'>, path: str
   let symlinkCount = 0
   for (let name = pending.shift(); name !== undefined; name = pending.shift()) {
     if (name === '' || name === '.') continue
-    if (name === '..') resolved = resolved.slice(0, resolved.lastIndexOf('/'))
-    else if (!isSymlink(files, `${resolved}/${name}`)) resolved = `${resolved}/${name}`
-    else {
+    if (name === '..') {
+      resolved = resolved.slice(0, resolved.lastIndexOf('/'))
+    } else if (!isSymlink(files, `${resolved}/${name}`)) {
+      resolved = `${resolved}/${name}`
+    } else {
       symlinkCount += 1
       if (symlinkCount > symlinksMax) throw new FilesError({ code: 'ELOOP', path, attempted: 'resolve' })
       const target = files.readLink(`${resolved}/${name}`)

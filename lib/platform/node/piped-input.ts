@@ -1,4 +1,7 @@
-/** Lets a command that must read a file twice, or pass it to another process, take `-` or a pipe instead. */
+/**
+ * Copies `-` or a pipe to a temporary file, for commands that read their input twice or pass it to another
+ * process.
+ */
 import { createReadStream, createWriteStream, mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { pipeline } from 'node:stream/promises'

@@ -143,7 +143,7 @@ export class EventLoop {
   #skippedUs = 0
   #awakeUntilUs = 0
   #changedUs = 0
-  /** The time since which at least one request has always been in flight. */
+  /** When the number of requests in flight last rose from zero. */
   #servingSinceUs = 0
   #sequence = 0
   #eventCount = 0

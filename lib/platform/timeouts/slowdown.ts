@@ -2,12 +2,13 @@
  * Timeouts for a machine that is short of CPU.
  *
  * A fixed timeout cannot tell a slow peer from a failed one, and what follows a timeout (an election, a TLS
- * handshake, a new list) makes a slow machine slower. So each process measures how long it waits for a CPU
- * each time that it has work, and derives a *slowdown* from that: a whole number that is 1 on a healthy
- * machine. Timeouts that only detect failures are stretched by it. Those that a user has set are not.
+ * handshake, a new list) makes a slow machine slower. So each process measures its mean wait for a CPU, and
+ * derives a *slowdown* from that mean: a whole number that is 1 on a healthy machine. The slowdown lengthens
+ * the timeouts that only detect failures, but not the timeouts that a user has set.
  *
  * The measure is the kernel's run queue delay, not the lateness of timers. A process that was stopped, or
- * busy with its own work, has late timers too, and failover must be as fast afterwards as before.
+ * busy with its own work, has late timers too. Counting those would lengthen its timeouts, and delay failover
+ * on a healthy machine.
  */
 import type { Clock } from '../clock.ts'
 
@@ -86,11 +87,12 @@ export function stretched(clock: Clock, remoteSlowdown: () => number = () => 1):
     slowdown,
     setTimer: (delayMs, callback) => {
       const startMs = clock.monotonicMs()
-      // Take a sample now, so that the next one covers only this wait and not a long, healthy past.
+      // Take a sample now, so that the next sample is not diluted by the time before this timer.
       clock.slowdown()
       const check = (): void => {
-        const now = slowdown()
-        const leftMs = now === 1 ? 0 : startMs + stretchMs(delayMs, now) - clock.monotonicMs()
+        const currentSlowdown = slowdown()
+        const leftMs =
+          currentSlowdown === 1 ? 0 : startMs + stretchMs(delayMs, currentSlowdown) - clock.monotonicMs()
         if (leftMs <= 0) callback()
         else timer = clock.setTimer(Math.min(leftMs, Math.max(delayMs, growthMsMax)), check)
       }

@@ -42,7 +42,7 @@ export interface PodClaims {
 
 /** Groups the pod's claims by binding state, or returns why the pod is unschedulable. */
 export function podClaims(view: StorageView, pod: PodInfo): PodClaims | string {
-  const sorted: Record<keyof PodClaims, PersistentVolumeClaim[]> = { bound: [], waiting: [], immediate: [] }
+  const groups: Record<keyof PodClaims, PersistentVolumeClaim[]> = { bound: [], waiting: [], immediate: [] }
   for (const volume of pod.pod.spec.volumes ?? []) {
     const name = volumeClaimNameOf(pod.pod, volume)
     if (name === undefined) continue
@@ -50,17 +50,17 @@ export function podClaims(view: StorageView, pod: PodInfo): PodClaims | string {
     const problem = claimProblem(pod, volume, { name, claim })
     if (problem !== undefined) return problem
     if (claim === undefined) continue
-    if (isClaimBound(claim)) sorted.bound.push(claim)
-    else if (isDelayed(view, claim)) sorted.waiting.push(claim)
-    else sorted.immediate.push(claim)
+    if (isClaimBound(claim)) groups.bound.push(claim)
+    else if (isDelayed(view, claim)) groups.waiting.push(claim)
+    else groups.immediate.push(claim)
   }
-  sorted.waiting.sort((a, b) => compareQuantities(requestedStorage(a), requestedStorage(b)))
-  return sorted
+  groups.waiting.sort((a, b) => compareQuantities(requestedStorage(a), requestedStorage(b)))
+  return groups
 }
 
 function isDelayed(view: StorageView, claim: PersistentVolumeClaim): boolean {
-  const isNamed = (claim.spec.volumeName ?? '') !== ''
-  return !isNamed && waitsForConsumer(view.storageClass(claimClassOf(claim)))
+  const isPreBound = (claim.spec.volumeName ?? '') !== ''
+  return !isPreBound && waitsForConsumer(view.storageClass(claimClassOf(claim)))
 }
 
 function claimProblem(
@@ -83,7 +83,7 @@ function claimProblem(
 
 /** The bindings and provisioning that the pod needs on a node. */
 export interface NodeVolumes {
-  readonly ties: readonly { readonly claim: PersistentVolumeClaim; readonly volume: PersistentVolume }[]
+  readonly bindings: readonly { readonly claim: PersistentVolumeClaim; readonly volume: PersistentVolume }[]
   readonly provisions: readonly PersistentVolumeClaim[]
 }
 
@@ -101,7 +101,7 @@ export function volumesOnNode(view: StorageView, claims: PodClaims, node: Node):
     if (volume === undefined) return nodeReasons.gone
     if (!isVolumeReachable(volume, node)) return nodeReasons.unreachable
   }
-  const ties: { claim: PersistentVolumeClaim; volume: PersistentVolume }[] = []
+  const bindings: { claim: PersistentVolumeClaim; volume: PersistentVolume }[] = []
   const provisions: PersistentVolumeClaim[] = []
   const taken = new Set<string>()
   for (const claim of claims.waiting) {
@@ -112,14 +112,14 @@ export function volumesOnNode(view: StorageView, claims: PodClaims, node: Node):
       chosen === undefined ? findVolumeFor(claim, volumes, { node, isDelayed: true, taken }) : undefined
     if (volume !== undefined) {
       taken.add(volume.metadata.name)
-      ties.push({ claim, volume })
+      bindings.push({ claim, volume })
       continue
     }
     const problem = provisionProblem(view, claim, node)
     if (problem !== undefined) return problem
     provisions.push(claim)
   }
-  return { ties, provisions }
+  return { bindings, provisions }
 }
 
 function provisionProblem(view: StorageView, claim: PersistentVolumeClaim, node: Node): string | undefined {

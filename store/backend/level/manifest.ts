@@ -107,10 +107,13 @@ function parseEdit(edit: Buffer, offset: number): Edit {
   }
   while (at < edit.length) {
     const tag = number()
-    if (tag === 1) skipBytes()
-    else if (tag === 2) log = number()
-    else if (tag === 3 || tag === 4 || tag === 9) number()
-    else if (tag === 5) {
+    if (tag === 1) {
+      skipBytes()
+    } else if (tag === 2) {
+      log = number()
+    } else if (tag === 3 || tag === 4 || tag === 9) {
+      number()
+    } else if (tag === 5) {
       number()
       skipBytes()
     } else if (tag === 6) {
@@ -122,7 +125,9 @@ function parseEdit(edit: Buffer, offset: number): Edit {
       number()
       skipBytes()
       skipBytes()
-    } else throw new RangeError(`unknown MANIFEST field tag ${tag}`)
+    } else {
+      throw new RangeError(`unknown MANIFEST field tag ${tag}`)
+    }
   }
   return { offset, added, removed, log }
 }

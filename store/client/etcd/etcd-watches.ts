@@ -52,8 +52,9 @@ export class EtcdWatches {
       supportsProgress: () => this.#supportsProgress(),
       onEnd: (ended) => this.#ended(ended),
     })
-    if (this.#calls.isClosed) watch.fail(new StoreError('closed', 'the store client is closed'))
-    else if (this.#watches.size >= watchesMax) {
+    if (this.#calls.isClosed) {
+      watch.fail(new StoreError('closed', 'the store client is closed'))
+    } else if (this.#watches.size >= watchesMax) {
       watch.fail(
         new StoreError('too-many-requests', `this client has reached the limit of ${watchesMax} watches`),
       )

@@ -96,8 +96,9 @@ function keepAlive(context: EtcdContext, call: GrpcServerCall): void {
     waiting += 1
     service.operationsFor(caller).leases.keepAlive(id, (lease) => {
       waiting -= 1
-      if (lease instanceof StoreError || lease instanceof NotLeader) end(grpcStatusOf(lease))
-      else {
+      if (lease instanceof StoreError || lease instanceof NotLeader) {
+        end(grpcStatusOf(lease))
+      } else {
         const header = replies.header(lease.revision)
         call.send(LeaseKeepAliveResponse.encode({ header, id, ttl: lease.ttlSeconds }))
         if (isHalfClosed && waiting === 0) end(ok)

@@ -92,8 +92,9 @@ class SnapshotSender {
     this.#isUnread = true
     const unreadBytes = this.#call.bufferedBytes()
     this.#timer = this.#context.clock.setTimer(unreadMs, () => {
-      if (this.#call.bufferedBytes() < unreadBytes) this.#waitForClient()
-      else {
+      if (this.#call.bufferedBytes() < unreadBytes) {
+        this.#waitForClient()
+      } else {
         const message = `etcdserver: the client has not read any snapshot data for ${unreadMs / 1000} s`
         this.#end({ code: grpcCodes.aborted, message })
       }

@@ -273,8 +273,9 @@ function fragmentsOf(events: readonly OutgoingEvent[]): readonly (readonly Outgo
   for (const event of events) {
     bytes += sizeOfEvent(event)
     const last = pieces[pieces.length - 1]
-    if (last !== undefined && bytes <= fragmentBytes()) last.push(event)
-    else {
+    if (last !== undefined && bytes <= fragmentBytes()) {
+      last.push(event)
+    } else {
       pieces.push([event])
       bytes = sizeOfEvent(event)
     }

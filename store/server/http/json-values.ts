@@ -37,18 +37,22 @@ function beginValue(first: string): Scan {
 function endOfValue(text: string, start: number, scan: Scan): number | undefined {
   for (let at = start; at < text.length; at += 1) {
     const char = text[at] ?? ''
-    if (scan.isEscaped) scan.isEscaped = false
-    else if (char === '"') {
+    if (scan.isEscaped) {
+      scan.isEscaped = false
+    } else if (char === '"') {
       scan.isInText = !scan.isInText
       if (!scan.isInText && scan.depth === 0) return at + 1
-    } else if (scan.isInText) scan.isEscaped = char === '\\'
-    else if (char === '{' || char === '[') {
+    } else if (scan.isInText) {
+      scan.isEscaped = char === '\\'
+    } else if (char === '{' || char === '[') {
       scan.depth += 1
       if (scan.depth > depthMax) throw new JsonBodyError('exceeded max depth')
     } else if (char === '}' || char === ']') {
       scan.depth -= 1
       if (scan.depth <= 0) return at + 1
-    } else if (scan.depth === 0 && isSpace(char)) return at
+    } else if (scan.depth === 0 && isSpace(char)) {
+      return at
+    }
   }
   return undefined
 }

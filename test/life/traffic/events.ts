@@ -61,8 +61,9 @@ async function restart(site: TrafficSite, names: readonly string[], hasApi: bool
   let started: Promise<unknown> = Promise.resolve()
   const replace = async (): Promise<void> => {
     const before = names.map((name) => defined(pidOf(site, name), `the pid of ${name}`))
-    if (isSupervisor) for (const pid of before) site.platform.processes.kill(pid, 'SIGKILL')
-    else {
+    if (isSupervisor) {
+      for (const pid of before) site.platform.processes.kill(pid, 'SIGKILL')
+    } else {
       await site.skedia(`kill --no-measure ${names.join(' ')}`)
       // The command returns when the processes are ready, which may need the API.
       started = site.skedia(`start --timeout 170 ${names.join(' ')}`)

@@ -45,7 +45,9 @@ function* bodyEntries(body: unknown, type: TypeSchema | undefined): Entries {
   } else if (isArray(items)) {
     for (const [index, item] of items.filter(isObject).entries())
       yield* entries({ ...item, apiVersion: undefined, kind: undefined }, type, `${index}`)
-  } else yield* entries(body, type, '')
+  } else {
+    yield* entries(body, type, '')
+  }
 }
 
 /** In a built-in kind, an empty value is left out wherever Skedia's schema says that it means "absent". */

@@ -210,9 +210,13 @@ export class MachineReplica {
       const violate = (message: string): void => this.#violate('watches', message)
       const surroundings = { hub, model: log.model, state: () => this.#expected, violate }
       running.watchers.push(new CheckedWatcher(surroundings, log.contextOf(random, this.#expected)))
-    } else if (random.int(2) === 0) watcher.isReady = !watcher.isReady
-    else if (random.int(3) > 0) watcher.requestProgress()
-    else watcher.cancel()
+    } else if (random.int(2) === 0) {
+      watcher.isReady = !watcher.isReady
+    } else if (random.int(3) > 0) {
+      watcher.requestProgress()
+    } else {
+      watcher.cancel()
+    }
     if (random.int(2) === 0) this.pump(random)
   }
 

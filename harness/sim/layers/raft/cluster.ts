@@ -153,14 +153,17 @@ export class RaftCoreCluster implements Administration {
     const random = this.#random
     const anyone = pick(random, [...this.members.values()])
     const draw = random.int(100)
-    if (draw < settings.electionPercent) this.#forceElection(anyone)
-    else if (draw < settings.electionPercent + settings.changePercent) this.#changeAnything()
-    else if (random.int(3) === 0)
+    if (draw < settings.electionPercent) {
+      this.#forceElection(anyone)
+    } else if (draw < settings.electionPercent + settings.changePercent) {
+      this.#changeAnything()
+    } else if (random.int(3) === 0) {
       anyone.running?.after(0, (core) =>
         random.int(8) === 0 ? contract.dropRead(core) : contract.read(core),
       )
-    else if (random.int(4) === 0) this.serve()
-    else {
+    } else if (random.int(4) === 0) {
+      this.serve()
+    } else {
       const count = pick(random, [1, 1, 1, 3])
       const proposers = random.int(8) === 0 ? [anyone] : this.#leaders()
       for (const member of proposers)

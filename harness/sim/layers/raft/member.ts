@@ -145,7 +145,9 @@ export class CoreProcess {
     if (isSame && this.#random.int(100) < this.#parts.settings.batchPercent) {
       this.#observe()
       this.#scheduleTurn()
-    } else this.#turn()
+    } else {
+      this.#turn()
+    }
   }
 
   #scheduleTurn(): void {
@@ -252,8 +254,9 @@ export class CoreProcess {
     this.after(this.#drawTransferMs(), (core) => {
       if (this.#disk.pending.length > 0) return this.#install(meta)
       this.#parts.contract.installEnded(core.id)
-      if (this.#random.int(8) === 0) core.snapshotRefused()
-      else {
+      if (this.#random.int(8) === 0) {
+        core.snapshotRefused()
+      } else {
         this.#disk.install(meta)
         this.#applied = meta
         core.snapshotInstalled()

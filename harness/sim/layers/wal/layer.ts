@@ -66,11 +66,15 @@ class WalPlayer implements ActionPlayer<keyof typeof kinds> {
     if (kind === 'append') {
       this.#wal.append(this.#model.write(random, this.#install ? 0 : random.int(4)))
       if (random.int(4) > 0) this.#wal.flush()
-    } else if (kind === 'wait') await this.#simulation.sleep(pick(random, [0.2, 0.6, 3]))
-    else if (kind === 'release') this.#release(random)
-    else if (kind === 'read') this.#read(random)
-    else if (kind === 'install') this.#advanceInstall(random)
-    else {
+    } else if (kind === 'wait') {
+      await this.#simulation.sleep(pick(random, [0.2, 0.6, 3]))
+    } else if (kind === 'release') {
+      this.#release(random)
+    } else if (kind === 'read') {
+      this.#read(random)
+    } else if (kind === 'install') {
+      this.#advanceInstall(random)
+    } else {
       if (kind === 'disk-error') await this.#failSync()
       if (kind === 'close') await this.#wal.close()
       this.#stop(kind === 'power-cut')

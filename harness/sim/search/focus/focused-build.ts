@@ -69,9 +69,11 @@ export function focusCoverageOf(
     const { path, lines, probes, first } = target
     const changed = [...changedProbes(probes, lines)].filter(({ kind }) => kind === 'executed')
     const count = changed.filter((probe) => hits.has(first + probes.indexOf(probe))).length
-    if (unused.includes(path)) text += `${path}: never executed, because no layer imports it\n`
-    else if (changed.length === 0) text += `${path}: not measured, because no function has changed\n`
-    else {
+    if (unused.includes(path)) {
+      text += `${path}: never executed, because no layer imports it\n`
+    } else if (changed.length === 0) {
+      text += `${path}: not measured, because no function has changed\n`
+    } else {
       text += `${path}: executed ${count} of ${changed.length}${lines ? ' changed' : ''} statements and branches\n`
       for (const miss of describeMisses(target, hits)) text += `  ${miss}\n`
     }

@@ -6,7 +6,7 @@
  * | any | `count/widgets.example.com`, `count/pods` |
  * | pods | `pods`, `cpu`, `memory`, `requests.…`, `limits.…`, `hugepages-…`, `requests.example.com/gpu` |
  * | services | `services`, `services.nodeports`, `services.loadbalancers` |
- * | claims | `persistentvolumeclaims`, `requests.storage`, both per class: `gold.storageclass.storage.k8s.io/…` |
+ * | claims | `persistentvolumeclaims`, `requests.storage`, and each of these per storage class: `gold.storageclass.storage.k8s.io/…` |
  * | config maps, secrets, quotas, replication controllers | the plural resource name |
  *
  * `count/pods` includes terminated pods. All other pod resources exclude them.
@@ -34,7 +34,7 @@ const deviceSuffix = '.deviceclass.resource.k8s.io/devices'
 const deviceClaims = { group: 'resource.k8s.io', resource: 'resourceclaims' }
 const claimDevicesMax = 32
 /** Resources that also have a legacy quota name without the `count/` prefix. */
-const namedKinds = new Set(['configmaps', 'secrets', 'resourcequotas', 'replicationcontrollers'])
+const legacyCountedResources = new Set(['configmaps', 'secrets', 'resourcequotas', 'replicationcontrollers'])
 const nativeResources = ['cpu', 'memory', 'ephemeral-storage']
 const nativePodNames = new Set([
   'pods',
@@ -82,16 +82,16 @@ function podUsage(pod: Pod, nowMs: number): Resources {
 
 function serviceUsage({ spec }: Service): Resources {
   const ports = spec?.ports ?? []
-  const isBalanced = spec?.type === 'LoadBalancer'
+  const isLoadBalancer = spec?.type === 'LoadBalancer'
   const ownPorts =
-    isBalanced && spec.allocateLoadBalancerNodePorts === false
+    isLoadBalancer && spec.allocateLoadBalancerNodePorts === false
       ? ports.filter((port) => (port.nodePort ?? 0) !== 0)
       : ports
-  const nodePorts = spec?.type === 'NodePort' || isBalanced ? ownPorts.length : 0
+  const nodePorts = spec?.type === 'NodePort' || isLoadBalancer ? ownPorts.length : 0
   return new Map([
     ['services', one],
     ['services.nodeports', quantityOf(nodePorts)],
-    ['services.loadbalancers', quantityOf(isBalanced ? 1 : 0)],
+    ['services.loadbalancers', quantityOf(isLoadBalancer ? 1 : 0)],
   ])
 }
 
@@ -122,16 +122,17 @@ function claimUsage(claim: PersistentVolumeClaim): Resources {
 /** The largest number of devices of each class that could be allocated to the claim. */
 function deviceUsage({ spec }: ResourceV1ResourceClaim): Resources {
   const totals = new Map<string, number>()
-  for (const { exactly, firstAvailable = exactly ? [exactly] : [] } of spec?.devices?.requests ?? []) {
-    const worst = new Map<string, number>()
-    for (const { deviceClassName, allocationMode, count = 1 } of firstAvailable) {
+  for (const { exactly, firstAvailable } of spec?.devices?.requests ?? []) {
+    const alternatives = firstAvailable ?? (exactly ? [exactly] : [])
+    const largestByClass = new Map<string, number>()
+    for (const { deviceClassName, allocationMode, count = 1 } of alternatives) {
       const name = `${deviceClassName}${deviceSuffix}`
-      worst.set(
+      largestByClass.set(
         name,
-        Math.max(worst.get(name) ?? 0, allocationMode === 'All' ? claimDevicesMax : Number(count)),
+        Math.max(largestByClass.get(name) ?? 0, allocationMode === 'All' ? claimDevicesMax : Number(count)),
       )
     }
-    for (const [name, count] of worst) totals.set(name, (totals.get(name) ?? 0) + count)
+    for (const [name, count] of largestByClass) totals.set(name, (totals.get(name) ?? 0) + count)
   }
   return new Map([...totals].map(([name, count]) => [name, quantityOf(count)]))
 }
@@ -150,7 +151,9 @@ export function quotaUsage(subject: QuotaSubject, object: KubeObject, nowMs: num
     case 'persistentvolumeclaims':
       return new Map([count, ...claimUsage(asKind('PersistentVolumeClaim', object))])
     default:
-      return new Map(namedKinds.has(subject.resource) ? [count, [subject.resource, one]] : [count])
+      return new Map(
+        legacyCountedResources.has(subject.resource) ? [count, [subject.resource, one]] : [count],
+      )
   }
 }
 
@@ -164,7 +167,7 @@ function isPodName(name: string): boolean {
 export function quotaSubjectOf(name: string): QuotaSubject | undefined {
   const counted = /^count\/([^.]+)(?:\.(.+))?$/.exec(name)
   if (counted !== null) return { group: counted[2] ?? '', resource: counted[1] ?? '' }
-  if (namedKinds.has(name)) return { group: '', resource: name }
+  if (legacyCountedResources.has(name)) return { group: '', resource: name }
   if (name.endsWith(deviceSuffix)) return deviceClaims
   if (serviceNames.has(name)) return { group: '', resource: 'services' }
   if (claimNames.some((own) => name === own || name.endsWith(`${classSuffix}${own}`))) {

@@ -34,7 +34,9 @@ export function createMergePatch(from: JsonObject, to: JsonObject): JsonObject {
     if (isObject(previous) && isObject(next)) {
       const inner = createMergePatch(previous, next)
       if (Object.keys(inner).length > 0) setField(patch, key, inner)
-    } else if (!deepEqual(previous, next)) setField(patch, key, next)
+    } else if (!deepEqual(previous, next)) {
+      setField(patch, key, next)
+    }
   }
   return patch
 }

@@ -126,8 +126,9 @@ function mergeObject(original: JsonObject, patch: JsonObject, type: TypeSchema |
   for (const key of Object.keys(patch)) {
     if (isDirective(key)) continue
     const value = patch[key]
-    if (value === null) delete result[key]
-    else {
+    if (value === null) {
+      delete result[key]
+    } else {
       const known = Object.hasOwn(result, key) ? result[key] : undefined
       setField(result, key, mergeField(known, value, rulesOf(type, key), patch[`${orderPrefix}${key}`]))
     }

@@ -423,9 +423,11 @@ export class Http2Connection implements StreamOwner {
   }
 
   #setting(id: number, value: number): void {
-    if (id === settings.headerTableSize) this.sender.setTableBytes(value)
-    else if (id === settings.maxConcurrentStreams) this.#peerStreamsMax = value
-    else if (id === settings.maxFrameSize) {
+    if (id === settings.headerTableSize) {
+      this.sender.setTableBytes(value)
+    } else if (id === settings.maxConcurrentStreams) {
+      this.#peerStreamsMax = value
+    } else if (id === settings.maxFrameSize) {
       if (value < defaultFrameBytesMax || value >= 2 ** 24)
         throw new Http2Error(http2ErrorCodes.protocolError, `invalid maximum frame size ${value}`)
       this.sender.setFrameBytesMax(Math.min(value, frameBytesMaxSent))

@@ -312,11 +312,13 @@ class Channel implements GrpcChannel {
 
   #start(call: ClientCall): void {
     if (call.isOver) return
-    if (this.#isClosed) call.fail(grpcCodes.unavailable, 'the channel was closed', false)
-    else if (this.#connection?.hasRoom && this.#waiting.size === 0) call.begin(this.#connection)
-    else if (this.#waiting.size >= waitingMax)
+    if (this.#isClosed) {
+      call.fail(grpcCodes.unavailable, 'the channel was closed', false)
+    } else if (this.#connection?.hasRoom && this.#waiting.size === 0) {
+      call.begin(this.#connection)
+    } else if (this.#waiting.size >= waitingMax) {
       call.fail(grpcCodes.resourceExhausted, `more than ${waitingMax} calls wait for a connection`, false)
-    else {
+    } else {
       this.#waiting.add(call)
       if (this.#connection?.isUsable !== true) this.#dial()
     }
@@ -383,8 +385,9 @@ class Channel implements GrpcChannel {
     let isPingPending = false
     const look = () => {
       if (this.#connection !== connection) return
-      if (this.#hasReceived || connection.streamCount === 0) isPingPending = false
-      else if (isPingPending) {
+      if (this.#hasReceived || connection.streamCount === 0) {
+        isPingPending = false
+      } else if (isPingPending) {
         connection.destroy(`keepalive timed out after ${2 * this.#options.keepAliveMs} ms`)
         return
       } else {

@@ -122,7 +122,9 @@ export function decodeStatusText(encoded: string): string {
     if (encoded[index] === '%' && /^[0-9a-fA-F]{2}$/.test(hex)) {
       bytes.push(Number.parseInt(hex, 16))
       index += 2
-    } else bytes.push(encoded.charCodeAt(index) & 0xff)
+    } else {
+      bytes.push(encoded.charCodeAt(index) & 0xff)
+    }
   }
   return Buffer.from(bytes).toString('utf8')
 }

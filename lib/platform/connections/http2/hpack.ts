@@ -81,12 +81,16 @@ export class HpackDecoder {
     this.#listBytes = 0
     while (this.#at < block.length) {
       const first = block[this.#at] ?? 0
-      if (first >= 0x80) this.#indexed(fields)
-      else if (first >= 0x40) this.#literal(fields, { prefixBits: 6, isKept: true })
-      else if (first >= 0x20) {
+      if (first >= 0x80) {
+        this.#indexed(fields)
+      } else if (first >= 0x40) {
+        this.#literal(fields, { prefixBits: 6, isKept: true })
+      } else if (first >= 0x20) {
         this.#resize(fields.length > 0)
         continue
-      } else this.#literal(fields, { prefixBits: 4, isKept: false })
+      } else {
+        this.#literal(fields, { prefixBits: 4, isKept: false })
+      }
       this.#listBytes += entryOverheadBytes + (fields.at(-1)?.length ?? 0) + (fields.at(-2)?.length ?? 0)
       if (this.#listBytes > this.#listBytesMax)
         throw new Http2Error(

@@ -40,8 +40,9 @@ function buildTree(): Int16Array {
     let node = 0
     for (let bit = bits - 1; bit >= 0; bit -= 1) {
       const cell = node * 2 + (Math.floor(code / 2 ** bit) % 2)
-      if (bit === 0) tree[cell] = -1 - symbol
-      else {
+      if (bit === 0) {
+        tree[cell] = -1 - symbol
+      } else {
         if (tree[cell] === 0) {
           tree[cell] = nodes
           nodes += 1

@@ -66,12 +66,16 @@ export class ProtoReader {
     for (let shift = 0; shift < 70; shift += 7) {
       const byte = this.#byte()
       const bits = byte & 0x7f
-      if (shift < 28) low |= bits << shift
-      else if (shift === 28) {
+      if (shift < 28) {
+        low |= bits << shift
+      } else if (shift === 28) {
         low |= bits << 28
         high = bits >>> 4
-      } else if (shift < 63) high |= bits << (shift - 32)
-      else high |= (bits & 1) << 31
+      } else if (shift < 63) {
+        high |= bits << (shift - 32)
+      } else {
+        high |= (bits & 1) << 31
+      }
       if (byte < 0x80) {
         this.#low = low >>> 0
         this.#high = high >>> 0

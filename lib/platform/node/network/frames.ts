@@ -159,9 +159,11 @@ export function dialFrames(options: {
     socket.once('open', () => {
       signal?.removeEventListener('abort', onAbort)
       socket.off('error', onError)
-      if (tcp === undefined) refuse('EPROTO', 'the WebSocket opened without a socket')
-      else if (isAllowed(tcp, tls?.rules)) resolve(new WebSocketFrames(socket, tcp))
-      else {
+      if (tcp === undefined) {
+        refuse('EPROTO', 'the WebSocket opened without a socket')
+      } else if (isAllowed(tcp, tls?.rules)) {
+        resolve(new WebSocketFrames(socket, tcp))
+      } else {
         socket.terminate()
         refuse('EACCES', `the certificate of ${formatAddress(address)} is revoked or has no allowed name`)
       }

@@ -72,12 +72,12 @@ export function followIdentity(
   let shown = textsOf(identity)
   // Runs before the server's own listener creates the TLS socket from the current context.
   server.prependListener('connection', () => {
-    const now = textsOf(identity)
-    const isSame = now.ca === shown.ca && now.cert === shown.cert && now.key === shown.key
+    const latest = textsOf(identity)
+    const isSame = latest.ca === shown.ca && latest.cert === shown.cert && latest.key === shown.key
     if (isSame) return
-    shown = now
+    shown = latest
     try {
-      const context = contextOf(now, identity)
+      const context = contextOf(latest, identity)
       createSecureContext(context) // throws if the key does not match the certificate
       server.setSecureContext(context)
     } catch (error) {
@@ -95,11 +95,11 @@ export function followingContext(identity: Partial<TlsIdentity>): () => SecureCo
   let shown = clientContext(identity)
   let context = createSecureContext(shown)
   return () => {
-    const now = clientContext(identity)
-    if (now.ca === shown.ca && now.cert === shown.cert && now.key === shown.key) return context
-    shown = now
+    const latest = clientContext(identity)
+    if (latest.ca === shown.ca && latest.cert === shown.cert && latest.key === shown.key) return context
+    shown = latest
     try {
-      context = createSecureContext(now)
+      context = createSecureContext(latest)
     } catch {
       // The key and the certificate are replaced one after the other, so they may not match for a moment.
       // Keep the last valid context.

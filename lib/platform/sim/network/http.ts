@@ -258,9 +258,12 @@ export function callHttp(options: {
             pipe = pipeOver(end, options.address)
             feedPipe(end, pipe)
             resolve({ status: 101, headers: head.headers, connection: pipe.connection })
-          } else resolve({ status: head.status, headers: head.headers, body })
-        } else if (tag === 'chunk') body.push(bytes)
-        else if (tag === 'end') {
+          } else {
+            resolve({ status: head.status, headers: head.headers, body })
+          }
+        } else if (tag === 'chunk') {
+          body.push(bytes)
+        } else if (tag === 'end') {
           settle()
           body.finish()
           end.close('done')
@@ -282,16 +285,20 @@ export function callHttp(options: {
       return
     }
     call.signal?.addEventListener('abort', onAbort, { once: true })
-    const head: RequestHead = {
-      method: call.method,
-      url: url.pathname + url.search,
-      headers: { host: url.host, ...plainHeaders(call.headers ?? {}) },
-      repeated: repeatedHeaders(call.headers ?? {}),
-      isUpgrade: options.isUpgrade,
-    }
-    end.send('request', encodeHead(head))
-    if (call.body !== undefined)
-      end.send('body', typeof call.body === 'string' ? new TextEncoder().encode(call.body) : call.body)
-    end.send('body end', nothing)
+    sendRequest(end, call, url, options.isUpgrade)
   })
+}
+
+function sendRequest(end: SimEnd, call: SimHttpCall, url: URL, isUpgrade: boolean): void {
+  const head: RequestHead = {
+    method: call.method,
+    url: url.pathname + url.search,
+    headers: { host: url.host, ...plainHeaders(call.headers ?? {}) },
+    repeated: repeatedHeaders(call.headers ?? {}),
+    isUpgrade,
+  }
+  end.send('request', encodeHead(head))
+  if (call.body !== undefined)
+    end.send('body', typeof call.body === 'string' ? new TextEncoder().encode(call.body) : call.body)
+  end.send('body end', nothing)
 }

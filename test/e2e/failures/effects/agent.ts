@@ -74,8 +74,9 @@ async function serveApi(request: IncomingMessage, response: ServerResponse): Pro
   } else if (request.url?.includes('watch')) {
     const timer = setInterval(() => response.write(`${Date.now()}\n`), repeatMs)
     response.on('close', () => clearInterval(timer))
-  } else
+  } else {
     response.end(JSON.stringify({ kind: 'APIResourceList', groupVersion: 'effects.test/v1', resources: [] }))
+  }
 }
 
 async function exchange(command: ExchangeProbe): Promise<readonly string[]> {
