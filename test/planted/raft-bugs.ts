@@ -131,9 +131,9 @@ export const raftBugs: readonly SourcePatch[] = [
   {
     name: 'an-old-terms-acknowledgement-counts',
     file: 'raft/raw-node.ts',
-    find: 'if (message.term < state.term) this.#stepOlderTerm(message)',
+    find: 'this.#stepOlderTerm(message)',
     replace:
-      "if (message.term < state.term) message.type === 'append-accepted' ? this.#stepCurrentTerm(message) : this.#stepOlderTerm(message)",
+      "message.type === 'append-accepted' ? this.#stepCurrentTerm(message) : this.#stepOlderTerm(message)",
   },
   {
     name: 'a-leader-without-a-quorum-keeps-leading',
