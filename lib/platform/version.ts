@@ -1,2 +1,2 @@
 /** Skedia's version, in one place; a test keeps `package.json` equal to it. */
-export const version = '0.9.0'
+export const version = '0.10.0'

@@ -5,7 +5,7 @@ import { leases } from '../../lib/api/coordination/lease.ts'
 import { pods } from '../../lib/api/core/pod.ts'
 import { nightly, skip } from '../../lib/platform/testing/skip.ts'
 import { testTimeoutMs } from './cluster.ts'
-import { buildRelease, release040, release080 } from './earlier-release.ts'
+import { buildRelease, release040, release090 } from './earlier-release.ts'
 import { E2eLan, serveFrom } from './machines.ts'
 import { responsesOf, runningContainerIds } from './user.ts'
 import { WriteLoad } from './write-load.ts'
@@ -14,7 +14,7 @@ const timeout = 2 * testTimeoutMs
 t.setTimeout(2 * timeout)
 
 void t.test('a cluster of the previous release keeps its writes and pods', { timeout }, (t) =>
-  upgradeFrom(t, release080),
+  upgradeFrom(t, release090),
 )
 void t.test('so does one of 0.4.0, whose leaders could not fence', { timeout, ...nightly }, (t) =>
   upgradeFrom(t, release040),

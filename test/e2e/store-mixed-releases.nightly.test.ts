@@ -16,6 +16,7 @@ import {
   release060,
   release070,
   release080,
+  release090,
 } from './earlier-release.ts'
 
 t.setTimeout(1_200_000)
@@ -48,6 +49,7 @@ for (const commit of [
   release060,
   release070,
   release080,
+  release090,
 ]) {
   void t.test(`a rolling upgrade from ${commit} raises no alarm`, { timeout: 300_000 }, async (t) => {
     const scratch = mkdtempSync(`${tmpdir()}/skedia-mixed-`)
