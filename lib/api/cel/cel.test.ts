@@ -177,6 +177,7 @@ t.test('an object with a schema has the fields and types of its schema', async (
   )
   const evaluate = (text: string): CelValue =>
     compile(text, { variables }).evaluate(new Map([['self', self]]))
+  t.equal(evaluate("size(self.hosts + ['c', 'c', 'a'])"), 3n, 'a set gains each item once')
   t.equal(evaluate('self.ratio / 2.0 == 0.5'), true)
   t.equal(evaluate('self.since.getFullYear() == 2024'), true)
   t.equal(

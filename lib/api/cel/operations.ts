@@ -316,8 +316,14 @@ function concatenate(a: CelList, b: CelList): CelList {
   const isSame = (left: CelValue, right: CelValue): boolean =>
     keys === undefined ? isEqual(left, right) : mapItemKey(left, keys) === mapItemKey(right, keys)
   const others = [...b]
-  const kept = Array.from(a, (item) => others.find((other) => isSame(item, other)) ?? item)
-  return CelList.of([...kept, ...others.filter((other) => !kept.some((item) => isSame(item, other)))], type)
+  const kept = Array.from(a, (item) => others.findLast((other) => isSame(item, other)) ?? item)
+  const result = [...kept]
+  for (const other of others) {
+    // As in Kubernetes, only a set also drops the duplicates within `b`.
+    const earlier = keys === undefined ? result : kept
+    if (!earlier.some((item) => isSame(item, other))) result.push(other)
+  }
+  return CelList.of(result, type)
 }
 
 /** `+ - * / %`. @throws CelError on overflow, division by zero or mismatched types */
