@@ -67,6 +67,8 @@ export async function openRaftNode(options: RaftNodeOptions): Promise<RaftNode> 
   disk.makeDirectory(directory)
   const lock = disk.lock(directory)
   const walFailure = deferred<Error>()
+  // Until the driver exists, a failed write makes this function reject.
+  let onWalError: (error: Error) => void = walFailure.resolve
   let wal: Wal | undefined
   let driver: RaftDriver | undefined
   try {
@@ -75,14 +77,15 @@ export async function openRaftNode(options: RaftNodeOptions): Promise<RaftNode> 
       directory,
       segmentBytes: tuning.walSegmentBytes,
       onDurable: (sequence) => driver?.durable(sequence),
-      // Until the driver exists, a failed write makes this function reject.
-      onError: (error) => (driver ? driver.walFailed(error) : walFailure.resolve(error)),
+      onError: (error) => onWalError(error),
     })
     if (identity.isInitialised && !wal.recovered) throw missingWal(directory)
     const found = restore(options, { wal, identity, directory })
     const restored = await Promise.race([walFailure.promise, prepare(options, { wal, identity, found })])
     if (restored instanceof Error) throw restored
     driver = createDriver(options, { tuning, wal, identity, restored, release: () => lock.release() })
+    // This also frees `walFailure`, whose part in the race would keep all recovered entries in memory.
+    onWalError = (error) => driver?.walFailed(error)
     return driver
   } catch (error) {
     await wal?.close()
