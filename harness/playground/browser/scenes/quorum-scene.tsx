@@ -126,7 +126,7 @@ function afterRequest({ response }: Situation): QuorumStep {
       ? `The response: “${response.text}”`
       : 'The request is sent. The apiserver is looking for a leader of the store, and will give up after some seconds…',
     explanation:
-      'Controllers, the scheduler and kubelets act by writing too. So until the quorum returns, nothing is scaled or scheduled, and the pods of the lost machines are not replaced. The cluster is unavailable, but its data is safe.',
+      'Controllers, the scheduler and kubelets act by writing too. So until the quorum returns, nothing is scaled or scheduled, and the pods of the lost machines are not replaced. The API is unavailable, but its data is safe. This request was not acknowledged, so you would have to send it again.',
     source: 'apiserver/storage/object-storage.ts',
     button: 'Restore the power',
     isWaiting: response === undefined,
@@ -143,7 +143,7 @@ function recovered({ frame, before, majority, members }: Situation): QuorumStep 
     fact: isMeasured
       ? `${leader} is the leader in term ${leaderTerm(frame)}, after ${describeDuration(failover.durationMs)} without writes. The test client reads back what it writes: ${traffic.acknowledged} acknowledged, ${traffic.lost} lost.`
       : 'The members are reading their logs from their disks…',
-    explanation: `Each acknowledged write was on ${majority} of ${members} disks, and a new leader needs ${majority} of ${members} votes. Any two majorities share a member, and that member refuses its vote to a candidate that lacks the write. Losing the quorum stops the cluster, but it loses nothing.`,
+    explanation: `Each acknowledged write was on ${majority} of ${members} disks, and a new leader needs ${majority} of ${members} votes. Any two majorities share a member, and that member refuses its vote to a candidate that lacks the write. Losing the quorum stops all changes, but loses none that was acknowledged.`,
     source: 'raft/election.ts',
     button: 'Done',
     isWaiting: !isMeasured,
