@@ -13,6 +13,8 @@ const compressed = [
   'const [e, f] = [a, b] as const',
   'const [g, h] = [a, b].map(String)',
   ';[a, b] = [b, a]',
+  'if (a) { b = 1 } else b = 2',
+  'if (a) b = 1; else if (b) { b = 2 }',
   'Object(error).message',
   "t.test('a', options, () => {})",
   'stored.spec?.nodeName',
@@ -28,6 +30,8 @@ const compressed = [
 const plain = [
   'const [first, ...others] = [a, ...pods]',
   'const [one, two] = pods.map(String)',
+  'if (a) { b = 1 } else if (b) { b = 2 } else { b = 3 }',
+  'if (a) b = 1; else if (b) b = 2; else b = 3',
   'Object.keys(pods)',
   "t.test('a', { ...options }, () => {})",
   'raw.spec?.nodeName',

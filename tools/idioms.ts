@@ -25,6 +25,7 @@ function adviceFor(node: ts.Node, checker: ts.TypeChecker): string | undefined {
   if (isParallelDeclaration(node) || isParallelAssignment(node))
     return 'several values in one statement: write a statement for each'
   if (isNeedlessCondition(node, checker)) return 'every stored object has this field: remove the `?.` or `??`'
+  if (hasMixedBraces(node)) return 'only some branches of this if/else have braces: give braces to all'
   if (!ts.isCallExpression(node)) return undefined
   if (hasSharedTestOptions(node)) return "tap's --grep changes a test's options: pass a copy of them"
   if (ts.isIdentifier(node.expression) && node.expression.text === 'Object')
@@ -45,6 +46,13 @@ function isParallelDeclaration(node: ts.Node): boolean {
 function isParallelAssignment(node: ts.Node): boolean {
   if (!ts.isBinaryExpression(node) || node.operatorToken.kind !== ts.SyntaxKind.EqualsToken) return false
   return ts.isArrayLiteralExpression(node.left) && isFixedList(unwrapped(node.right))
+}
+
+/** `if (a) { … } else b()`, or the reverse. An `else if` is compared with the branch before it. */
+function hasMixedBraces(node: ts.Node): boolean {
+  if (!ts.isIfStatement(node) || !node.elseStatement) return false
+  const next = ts.isIfStatement(node.elseStatement) ? node.elseStatement.thenStatement : node.elseStatement
+  return ts.isBlock(node.thenStatement) !== ts.isBlock(next)
 }
 
 /**

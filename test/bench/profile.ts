@@ -62,8 +62,9 @@ async function record(cluster: SkediaCluster, options: ProfileOptions): Promise<
   for (const { name, recording } of profiles) {
     const lines = findingsOf(recording, { count: Math.round(perSecond * seconds), unit: 'request' }, top)
     console.log(`\n${name === leader.name ? 'leader' : 'follower'} ${name}:\n${lines.join('\n')}`)
-    if (tool === 'cpu-prof') writeFileSync(`${dir}/${name}.cpuprofile`, JSON.stringify(recording.profile))
-    else {
+    if (tool === 'cpu-prof') {
+      writeFileSync(`${dir}/${name}.cpuprofile`, JSON.stringify(recording.profile))
+    } else {
       const { path, diagnosis = '' } = await writeClinicReport(recording, `${dir}/${name}`)
       console.log(`${diagnosis}\npage: ${pathToFileURL(path).href}`)
     }

@@ -46,7 +46,9 @@ export function explains(objects: ObjectLog, write: ApiWrite, { key, before, aft
     if (!objects.states(write.kind, key, 0).some((state) => state && matches(state))) return false
   } else if (write.name === '') {
     if (generateName !== valueAt(write.body, ['metadata', 'generateName'])) return false
-  } else if (write.name !== name) return false
+  } else if (write.name !== name) {
+    return false
+  }
   return singleWritesOf(write, name).some((step) => {
     // A pod is first marked as terminating, and then removed. A precondition names the resourceVersion from
     // before the marking, so the removal ignores that precondition.

@@ -138,9 +138,11 @@ export class LinearizationSearch {
     for (let frame = this.#frame; frame && this.stuck; frame = this.#frame) {
       if (this.#budget.steps > untilSteps) return false
       this.#budget.spend(1)
-      if (frame.move) this.#tryCompleted(frame, frame.move)
-      else if (frame.source) this.#tryPending(frame, frame.source)
-      else {
+      if (frame.move) {
+        this.#tryCompleted(frame, frame.move)
+      } else if (frame.source) {
+        this.#tryPending(frame, frame.source)
+      } else {
         if (frame.taken) this.#frontier.putBack(frame.taken, frame.called)
         this.#frame = frame.parent
       }

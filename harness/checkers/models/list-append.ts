@@ -47,7 +47,9 @@ function stepInPlace(lists: Lists, input: ListAppendInput, output: readonly List
     if (kind === 'append') {
       list.push(valueKey(value))
       lists.set(key, list)
-    } else if (!areEqual(elementsOf(value), list)) return false
+    } else if (!areEqual(elementsOf(value), list)) {
+      return false
+    }
   }
   return true
 }

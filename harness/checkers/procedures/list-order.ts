@@ -222,10 +222,13 @@ function addDependencies(graph: DependencyGraph, list: List, firstLabel: number)
     // A junction would lead a reader that also appends back to itself. Such a reader must be the next writer,
     // and otherwise forms a cycle with that one.
     const next = writers[count] ?? firstUnobserved
-    if (use.appended.length === 0) link(use, 'missed', unseen + count)
-    else if (next === use) link(use, 'missed', unseen + count + 1)
-    else if (next !== undefined) link(use, 'missed', next.vertex)
-    else {
+    if (use.appended.length === 0) {
+      link(use, 'missed', unseen + count)
+    } else if (next === use) {
+      link(use, 'missed', unseen + count + 1)
+    } else if (next !== undefined) {
+      link(use, 'missed', next.vertex)
+    } else {
       firstUnobserved = use
       for (const other of unobserved) if (other !== use) link(use, 'missed', other.vertex)
     }

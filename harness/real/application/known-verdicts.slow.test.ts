@@ -375,8 +375,9 @@ t.test(
       try {
         for (const { driver, flaw, scheduleSeed: seed, changesSetting } of sequence) {
           if (changesSetting) await changeSetting()
-          if (typeof flaw === 'object') await requireNamed(flaw.mistake)
-          else if (flaw === undefined) {
+          if (typeof flaw === 'object') {
+            await requireNamed(flaw.mistake)
+          } else if (flaw === undefined) {
             const schedules = fc.oneof(
               faults({ targets: targets.pods, kinds: ['kill'], timeMs: 3000 }),
               faults({

@@ -22,7 +22,9 @@ export function nextValue(): string {
   if (issued === undefined) {
     const first = 1e9 + createNodePlatform({ component: 'library', logLevel: 'silent' }).random.int(1e9)
     issued = { first, last: first }
-  } else issued.last += 1
+  } else {
+    issued.last += 1
+  }
   return `${issued.last}`
 }
 

@@ -348,8 +348,9 @@ class Checker {
       const found = this.#item(field, scope)
       if (type === undefined) continue
       const wanted = type.fields.get(field.name)?.type ?? type.otherFields
-      if (wanted === undefined) this.#fail(field.value, `undefined field '${field.name}'`)
-      else if (!types.isAssignable(wanted, found, new Map())) {
+      if (wanted === undefined) {
+        this.#fail(field.value, `undefined field '${field.name}'`)
+      } else if (!types.isAssignable(wanted, found, new Map())) {
         const expected = types.typeName(wanted)
         const actual = types.typeName(found)
         const text = `expected type of field '${field.name}' is '${expected}' but provided type is '${actual}'`

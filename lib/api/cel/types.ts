@@ -116,9 +116,11 @@ function splitTopLevel(text: string): string[] {
   let start = 0
   for (let i = 0; i <= text.length; i += 1) {
     const char = text[i]
-    if (char === '(') depth += 1
-    else if (char === ')') depth -= 1
-    else if (char === undefined || (char === ',' && depth === 0)) {
+    if (char === '(') {
+      depth += 1
+    } else if (char === ')') {
+      depth -= 1
+    } else if (char === undefined || (char === ',' && depth === 0)) {
       const part = text.slice(start, i).trim()
       if (part !== '') parts.push(part)
       start = i + 1

@@ -150,8 +150,9 @@ async function measure(workload: BenchWorkload, pids: Pids, options: ClusterBenc
   report('pods ready', `${ready} of ${pods} after ${secondsSince(startMs)}`)
   report('slowest new connection', slowestMs === Infinity ? 'failed' : `${Math.round(slowestMs)} ms`)
   const exited = [...pids].filter(([, pid]) => !existsSync(`/proc/${pid}`)).map(([name]) => name)
-  if (exited.length > 0) report('processes that exited', exited.join(', '))
-  else {
+  if (exited.length > 0) {
+    report('processes that exited', exited.join(', '))
+  } else {
     if (ready > 0) reportCpuPerPod(cpu(ready * 1000), heartbeatsMs / ready)
     report('memory', memory(pids))
   }
