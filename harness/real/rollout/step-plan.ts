@@ -12,7 +12,7 @@ import type { ReleaseContent } from './installation.ts'
 import type { CheckedSite } from './settling.ts'
 import { workloadsAt } from './workloads.ts'
 
-/** A planned disruption, or any other fault. That lasts 15 s unless it has a `durationMs`. */
+/** A planned disruption or another fault. The other faults last 15 s, unless `durationMs` is set. */
 export type TestStep = (
   | Disruption
   | (Exclude<FaultEffect, { kind: Disruption['kind'] }> & {
@@ -24,15 +24,15 @@ export type TestStep = (
 
 /** Each step begins when the application has settled after the one before. */
 export interface StepPlan {
-  /** Default: a restart, and with several replicas also a deletion and a drain. */
+  /** By default the workloads restart. With several replicas, a pod is deleted and a node drained too. */
   readonly steps?: readonly TestStep[] | undefined
   /** How often to run the list. Default 1. */
   readonly repeat?: number | undefined
   /** The limits of every step that does not set its own. */
   readonly expect?: Partial<StepLimits> | undefined
-  /** The time without any disruption before each step. Default 0, and at least 3,000 before the first. */
+  /** The quiet time before each step. Default 0. The first step always waits for at least 3,000 ms. */
   readonly gapMs?: number | undefined
-  /** How late the proxies follow the application's endpoints. Default 1,000. */
+  /** The delay before the proxies see a change of the application's endpoints. Default 1,000. */
   readonly endpointLagMs?: number | undefined
   /** Receives a line of text when a step begins, and another with its result. */
   readonly onProgress?: ((text: string) => void) | undefined
@@ -42,25 +42,31 @@ export interface PlannedStep {
   /** Such as `delete primary`. */
   readonly label: string
   readonly faults: Schedule
-  /** What each upgrade installs. It may hold Secrets, so it is no part of the fault, which is saved. */
+  /** What each upgrade installs. This content may have Secrets, so the saved faults leave it out. */
   readonly upgrades: ReadonlyMap<Fault, ReleaseContent>
   readonly limits: StepLimits
 }
 
 const defaultDurationMs = 15_000
 const defaultStepTimeMs = 300_000
-/** A database is briefly unavailable while its primary changes, but not for as long as a failover takes. */
+/** Long enough for a database's planned switchover, but too short for its failover after a crash. */
 const defaultOutageMs = 10_000
 const limitNames = ['lostWrites', 'failedRequests', 'outageMs', 'stepTimeMs'] as const
 
-/** Whether a timed schedule needs what only a test in steps has. */
+/** Stands in for a role's node, while a fault is validated. */
+const placeholderNode = 'node/n1'
+
+/** Whether the schedule has a planned disruption, or targets a role. Only a test in steps supports those. */
 export function needsSteps(schedule: Schedule): boolean {
   return schedule.some(
     (fault) => isAppliedBy('application', { kind: fault?.kind }) || targetsIn(fault).some(applicationRoleOf),
   )
 }
 
-/** A timed schedule is one step. @throws RangeError before anything has happened to the application */
+/**
+ * Validates a plan and expands it into steps. A timed schedule becomes a single step.
+ * @throws RangeError before anything has happened to the application
+ */
 export async function plannedSteps(
   site: CheckedSite,
   plan: StepPlan | Schedule,
@@ -77,15 +83,16 @@ export async function plannedSteps(
   const { repeat = 1, gapMs = 0, endpointLagMs = 0 } = plan
   if (!Number.isInteger(repeat) || repeat < 1)
     throw new RangeError(`repeat must be a positive whole number, found ${repeat}`)
-  if (!(gapMs >= 0 && endpointLagMs >= 0))
+  if (!isNonNegative(gapMs) || !isNonNegative(endpointLagMs))
     throw new RangeError('gapMs and endpointLagMs must not be negative')
   const { steps, notes } = plan.steps ? { steps: plan.steps, notes: [] } : await defaultSteps(site)
   if (!Array.isArray(steps) || steps.length === 0)
     throw new RangeError('steps must be a list with at least one step')
-  const once = steps.map(({ expect, ...step }: TestStep): PlannedStep => {
+  const round = steps.map(({ expect, ...step }: TestStep): PlannedStep => {
     const durationMs = isAppliedBy('application', step) ? 0 : defaultDurationMs
     const direction = step.kind === 'isolate' ? { direction: 'both' } : {}
-    const faults = [trusted<Fault>({ target: 'all', durationMs, ...direction, ...step, atMs: 0 })]
+    const defaults = { target: 'all', durationMs, ...direction }
+    const faults = [trusted<Fault>({ ...defaults, ...step, atMs: 0 })]
     const label =
       'target' in step ? `${step.kind === 'split' ? 'partition' : step.kind} ${step.target}` : step.kind
     return {
@@ -96,16 +103,16 @@ export async function plannedSteps(
   })
   await requireTargets(
     site,
-    once.flatMap(({ faults }) => faults),
+    round.flatMap(({ faults }) => faults),
   )
-  return { steps: Array.from({ length: repeat }, () => once).flat(), notes }
+  return { steps: Array.from({ length: repeat }, () => round).flat(), notes }
 }
 
 export function isSchedule(plan: StepPlan | Schedule): plan is Schedule {
   return Array.isArray(plan)
 }
 
-/** A crash or a partition may fail requests, so only a planned disruption has a limit on them by default. */
+/** Requests may fail during a crash or a partition, so by default only planned disruptions limit failures. */
 export function stepLimitsOf(
   clients: StepsRecord['clients'],
   faults: Schedule,
@@ -114,15 +121,17 @@ export function stepLimitsOf(
   warnOfUnknownOptions('expect', given, limitNames)
   const isPlanned = faults.every((fault) => isAppliedBy('application', fault))
   const allowsFailures = given.failedRequests !== undefined || given.outageMs !== undefined
+  const mustNotFail = isPlanned && clients === 'http' && !allowsFailures
   const limits: StepLimits = {
     lostWrites: given.lostWrites ?? 0,
-    failedRequests: given.failedRequests ?? (isPlanned && clients === 'http' && !allowsFailures ? 0 : 'any'),
+    failedRequests: given.failedRequests ?? (mustNotFail ? 0 : 'any'),
     outageMs: given.outageMs ?? (isPlanned ? defaultOutageMs : 'any'),
     stepTimeMs: given.stepTimeMs ?? defaultStepTimeMs,
   }
   for (const name of limitNames) {
     const value = limits[name]
-    if (value === 'any' ? name === 'stepTimeMs' : !(Number.isFinite(value) && value >= 0))
+    const isValid = value === 'any' ? name !== 'stepTimeMs' : Number.isFinite(value) && value >= 0
+    if (!isValid)
       throw new RangeError(`expect.${name} must be a number that is not negative, found ${value}`)
   }
   return limits
@@ -154,7 +163,8 @@ async function defaultSteps(
   const workloads = (await workloadsAt(site)).filter(({ isSelected }) => isSelected)
   const target = site.primary === undefined ? 'any' : 'primary'
   const restart: readonly TestStep[] = workloads.length > 0 ? [{ kind: 'restart', target: 'all' }] : []
-  if (workloads.length > 0 && workloads.every(({ wantedCount }) => wantedCount < 2) && target === 'any')
+  const isSingleReplica = workloads.length > 0 && workloads.every(({ wantedCount }) => wantedCount < 2)
+  if (isSingleReplica && site.primary === undefined)
     return {
       steps: restart,
       notes: ['No pod was deleted or evicted, because no workload has a second replica.'],
@@ -170,21 +180,29 @@ async function requireTargets(site: CheckedSite, faults: Schedule): Promise<void
     const role = roles.find((one) => one === 'primary' || one === 'secondary')
     if (role && site.primary === undefined)
       throw new RangeError(`the target ${role} needs the option primary of deploy`)
-    if (typeof fault?.target !== 'string' || !(fault.atMs >= 0 && fault.durationMs >= 0))
+    const isComplete =
+      typeof fault?.target === 'string' && isNonNegative(fault.atMs) && isNonNegative(fault.durationMs)
+    if (!isComplete)
       throw new RangeError(`cannot run ${JSON.stringify(fault)}: it needs a target, atMs and durationMs`)
     if (fault.kind === 'restart') await workloadsOfTarget(site, fault.target)
   }
-  const ofCluster = faults.filter((fault) => !isAppliedBy('application', fault))
-  await requireRunnable(site.cluster, ofCluster.map(withoutRoles))
+  const clusterFaults = faults.filter((fault) => !isAppliedBy('application', fault))
+  await requireRunnable(site.cluster, clusterFaults.map(withoutRoles))
 }
 
-/** The cluster knows no roles, but it can judge the same fault of any pod or node. */
+/** False for NaN and for a missing number too. */
+function isNonNegative(value: number): boolean {
+  return value >= 0
+}
+
+/** The cluster cannot resolve a role, so it validates the fault with a placeholder pod or node. */
 function withoutRoles(fault: Fault): Fault {
   const named = (target: string): string => {
     const role = applicationRoleOf(target)
-    if (isPowerLoss(fault.kind) && (role || target.startsWith('pod/'))) return 'node/n1'
+    if (isPowerLoss(fault.kind) && (role || target.startsWith('pod/'))) return placeholderNode
     if (role === undefined) return target
-    return target === role ? `pod/${role}` : 'node/n1'
+    const isPodOfRole = target === role
+    return isPodOfRole ? `pod/${role}` : placeholderNode
   }
   const renamed = { ...fault, target: named(fault.target) }
   return renamed.kind === 'split'
