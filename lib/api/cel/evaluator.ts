@@ -333,9 +333,13 @@ export class Evaluator {
   }
 
   #list(items: readonly ExpressionItem[], variables: Variables): CelList {
-    this.#meter.charge(listCost)
-    const values = items.map((item) => this.#item(item, variables))
-    return CelList.of(values.filter((value) => value !== undefined))
+    try {
+      const values = items.map((item) => this.#item(item, variables))
+      return CelList.of(values.filter((value) => value !== undefined))
+    } finally {
+      // Kubernetes charges for a list after its items, even if one of them fails.
+      this.#meter.charge(listCost)
+    }
   }
 
   #message(fields: readonly MessageField[], variables: Variables): CelMap {

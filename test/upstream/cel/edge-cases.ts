@@ -66,6 +66,8 @@ export const edgeCases: readonly string[] = [
   'self.numbers[dyn(0u)]',
   '[2, 1][dyn(0.0)]',
   "string(quantity('1').sub(-9223372036854775808).asApproximateFloat())",
+  "string(quantity('-0Pi').sub(1000000).asApproximateFloat())",
+  '[[[1], [1], [1], [1], [1]].flatten(-3)]',
   // On both sides of the cost limit.
   ...[
     'lists.range(706).sort()',

@@ -85,7 +85,7 @@ const upstreamDefects: readonly (readonly [name: string, error: RegExp, expressi
   ['adding lists of lists, if the first has a schema', /^invalid data, expected an array/, /self\.grid/],
   [
     'a conditional whose value is an optional of an optional or of an address',
-    /^unsupported conversion to ref\.Val|^'no such overload: hasValue|^cannot initialize optional entry/,
+    /^unsupported conversion to ref\.Val|^'no such overload: hasValue|^cannot initialize optional (entry|list element)/,
     /optional|\?/,
   ],
   [

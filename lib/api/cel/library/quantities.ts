@@ -65,6 +65,8 @@ function parseAmount(text: string): Amount {
   if (isShort) return new Amount(nano / 10n ** BigInt(exponent - nanoExponent), exponent, false)
   if (`${zeros}${whole}${fraction}` === '')
     throw new QuantityError('unable to parse numeric part of quantity')
+  // Kubernetes rounds every long quantity to nine decimal places, except zero.
+  if (nano === 0n) return new Amount(0n, Math.max(nanoExponent, isBinary ? -fraction.length : exponent), true)
   const isCapped = isBinary && (nano < 0n ? -nano : nano) === int64Max * 1_000_000_000n
   return isCapped ? new Amount(nano / 1_000_000_000n, 0, true) : new Amount(nano, nanoExponent, true)
 }
