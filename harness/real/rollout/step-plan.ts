@@ -131,8 +131,7 @@ export function stepLimitsOf(
   for (const name of limitNames) {
     const value = limits[name]
     const isValid = value === 'any' ? name !== 'stepTimeMs' : Number.isFinite(value) && value >= 0
-    if (!isValid)
-      throw new RangeError(`expect.${name} must be a number that is not negative, found ${value}`)
+    if (!isValid) throw new RangeError(`expect.${name} must be a number that is not negative, found ${value}`)
   }
   return limits
 }
