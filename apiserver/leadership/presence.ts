@@ -3,11 +3,14 @@
  * that carries its term. If that watch breaks, this apiserver sets `isDisconnected` in the Lease, so that
  * standbys learn of it through any apiserver. A leader that is still running sees the mark too, and removes
  * it by renewing the Lease.
+ *
+ * A leader that cancels the watch is alive. It does so when it leaves an apiserver that has paused, and a
+ * busy leader could not remove the mark before a standby takes over.
  */
 import { type TermId, termRecordOf, withTermRecord } from '../../lib/api/coordination/leader-term.ts'
 import { leases } from '../../lib/api/coordination/lease.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
-import type { HttpResponse } from '../../lib/platform/network.ts'
+import { type HttpResponse, NetworkError } from '../../lib/platform/network.ts'
 import type { User } from '../authn/user.ts'
 import type { Parts } from '../parts.ts'
 import type { RequestExchange } from '../pipeline/exchange.ts'
@@ -27,7 +30,8 @@ export function withPresence(
   const term = requestTermOf(http)
   const { body } = response
   if (term === undefined || typeof body !== 'object' || !('read' in body)) return response
-  const report = (): void =>
+  const report = (): void => {
+    if (signal.reason instanceof NetworkError && signal.reason.code === 'ECANCELED') return
     parts.tasks.run('leader presence', () =>
       noteDisconnection(parts, user, term).catch((error: unknown) =>
         parts.platform.log.warn('cannot note that a leader has disconnected', {
@@ -36,6 +40,7 @@ export function withPresence(
         }),
       ),
     )
+  }
   signal.addEventListener('abort', report, { once: true })
   const read = async (): Promise<Uint8Array | undefined> => {
     const chunk = await body.read()

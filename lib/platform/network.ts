@@ -152,7 +152,10 @@ export interface HttpRequest {
    */
   readonly peerError?: string | undefined
   readonly remote: Address
-  /** Aborts when the client disconnects. */
+  /**
+   * Aborts when the client disconnects or cancels the request. If an HTTP/2 client cancels only this request,
+   * the reason is a NetworkError with the code ECANCELED. HTTP/1.1 cannot tell the two apart.
+   */
   readonly signal: AbortSignal
 }
 

@@ -86,7 +86,8 @@ export class HttpExchange implements StreamHandler {
   }
 
   onReset(reset: StreamReset): void {
-    const error = new NetworkError({ code: 'ECONNRESET', message: reset.message, maybeDelivered: true })
+    const code = reset.code === http2ErrorCodes.cancel ? 'ECANCELED' : 'ECONNRESET'
+    const error = new NetworkError({ code, message: reset.message, maybeDelivered: true })
     this.#body.finish(error)
     this.#controller.abort(error)
     this.#responseBody?.cancel()
