@@ -393,6 +393,24 @@ void t.test('lists and watches of one node see its pods, and examine no others',
   await stop()
 })
 
+void t.test('a watch of one object sees its changes, and examines no other object', async (t) => {
+  const store = new MemoryStore()
+  const put = (name: string) =>
+    store.put(prefix + name, JSON.stringify({ apiVersion: 'v1', kind: 'Pod', metadata: { name } }))
+  const start = put('other')
+  const { cacher, settle, stop } = await running(store)
+  const key = `${prefix}a`
+  const examined = new Set<string>()
+  const matches = (object: StoredObject) => examined.add(object.key) && object.key === key
+  const watcher = cacher.watch(startOf({ prefix: key, key, matches, afterRevision: start }))
+  put('ab')
+  const expected = [`ADDED a ${put('a')}`, `MODIFIED a ${put('a')}`, `DELETED a ${store.remove(key)}`]
+  await settle()
+  t.same((await watcher.read(10))?.map(textOf), expected)
+  t.same([...examined], [key])
+  await stop()
+})
+
 void t.test('pods are indexed while they load, so the first kubelet decodes none of them', async (t) => {
   const store = new MemoryStore()
   for (const name of ['a', 'b'])

@@ -62,6 +62,8 @@ export interface WatchStart {
    * all at once would take too long.
    */
   readonly matches: (object: StoredObject) => boolean
+  /** Set if `matches` accepts only the object with this storage key. */
+  readonly key?: string | undefined
   /** Set if `matches` accepts only pods on this node. */
   readonly nodeName?: string | undefined
   /** Start with the current objects as ADDED events. */
@@ -103,7 +105,10 @@ export class RevisionTooOld extends Error {
 export class Cacher {
   readonly #options: CacherOptions
   #objects = new SortedMap<StoredObject>()
-  /** Watchers without a node selector are stored under the empty name. */
+  /**
+   * A watcher of one object is stored under that object's key, a watcher of one node's pods under the node's
+   * name, and any other under the empty name. Every kubelet has one of each of the first two kinds.
+   */
   readonly #watchers = new NodeIndex<CacheWatcher>()
   /** The keys by node name. Only the cache of pods has this index. */
   #keysByNode: NodeIndex<string> | undefined
@@ -293,7 +298,7 @@ export class Cacher {
       event.current?.forgetIfLarge()
     }
     if (start.withInitialEnd && !start.withInitial) watcher.bookmark(this.#revision, true)
-    if (watcher.end === 'open') this.#watchers.add(watcher, nodeName)
+    if (watcher.end === 'open') this.#watchers.add(watcher, start.key ?? nodeName)
     return watcher
   }
 
@@ -452,6 +457,7 @@ export class Cacher {
 
   #dispatch(event: CacheEvent): void {
     for (const watcher of this.#watchers.on('')) watcher.push(event)
+    for (const watcher of this.#watchers.on(event.key)) watcher.push(event)
     if (this.#keysByNode === undefined) return
     this.#keysByNode.delete(event.key)
     if (event.current) this.#keysByNode.add(event.key, storedPodNodeName(event.current))

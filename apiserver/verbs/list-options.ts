@@ -148,6 +148,8 @@ function watchProblems(options: ListParameters): readonly FieldError[] {
 export interface ListSelection {
   /** The storage key prefix, narrowed further if the selector specifies a name. */
   readonly prefix: string
+  /** Set if only the object with this storage key can match. */
+  readonly key?: string | undefined
   /** Set if only the pods on this node match. */
   readonly nodeName?: string | undefined
   readonly isEverything: boolean
@@ -162,8 +164,10 @@ export function parseSelection(kind: Kind, namespace: string, query: URLSearchPa
   if (unsupported !== undefined) throw badRequest(unsupported)
   const name = requiredValue(fields, 'metadata.name')
   const isNarrow = name !== undefined && name !== '' && (!kind.namespaced || namespace !== '')
+  const key = isNarrow ? storageKeyOf(kind, namespace, name) : undefined
   return {
-    prefix: isNarrow ? storageKeyOf(kind, namespace, name) : collectionPrefix(kind, namespace),
+    prefix: key ?? collectionPrefix(kind, namespace),
+    key,
     nodeName: kind.storagePath === 'pods' ? requiredValue(fields, 'spec.nodeName') : undefined,
     isEverything: isEverything(labels) && fields.length === 0,
     matches: matcher(kind, labels, fields),

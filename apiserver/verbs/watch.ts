@@ -132,6 +132,7 @@ function startWatcher(
     (options.sendInitialEvents === undefined && (revision === undefined || revision === 0))
   return cacher.watch({
     prefix: selection.prefix,
+    key: selection.key,
     nodeName: selection.nodeName,
     // With webhook conversion, selectors are applied later, to the converted objects.
     matches: usesConversionWebhook(kind) ? () => true : selection.matches,
