@@ -312,10 +312,15 @@ export class Evaluator {
     return valueOf(result)
   }
 
-  /** cel-go stops at the first failed argument, free of charge, if it passes a call's arguments as a list. */
-  #stopsAtError({ name }: NodeOf<'call' | 'method'>, args: readonly Expression[]): boolean {
+  /**
+   * cel-go stops at the first failed argument, free of charge, if it passes a call's arguments as a list. One
+   * such case is a call whose overload is chosen only at run time.
+   */
+  #stopsAtError(call: NodeOf<'call' | 'method'>, args: readonly Expression[]): boolean {
+    const { name } = call
     const hasConstantPattern = (name === 'matches' || name.startsWith('find')) && this.#isConstant(args[1])
-    return args.length > 2 || name === 'format' || hasConstantPattern
+    const hasSeveralOverloads = (this.#plan.overloads.get(call) ?? []).length > 1
+    return args.length > 2 || name === 'format' || hasConstantPattern || hasSeveralOverloads
   }
 
   #isConstant(expression: Expression | undefined): boolean {

@@ -68,6 +68,7 @@ export const edgeCases: readonly string[] = [
   "string(quantity('1').sub(-9223372036854775808).asApproximateFloat())",
   "string(quantity('-0Pi').sub(1000000).asApproximateFloat())",
   '[[[1], [1], [1], [1], [1]].flatten(-3)]',
+  "cidr('10.0.0.1/128').containsIP(dyn(ip(self.name))) || true",
   // On both sides of the cost limit.
   ...[
     'lists.range(706).sort()',

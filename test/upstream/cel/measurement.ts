@@ -85,7 +85,7 @@ const upstreamDefects: readonly (readonly [name: string, error: RegExp, expressi
   ['adding lists of lists, if the first has a schema', /^invalid data, expected an array/, /self\.grid/],
   [
     'a conditional whose value is an optional of an optional or of an address',
-    /^unsupported conversion to ref\.Val|^'no such overload: hasValue|^cannot initialize optional (entry|list element)/,
+    /^unsupported conversion to ref\.Val|^'no such overload: (hasValue|unwrapOpt)|^cannot initialize optional (entry|list element)/,
     /optional|\?/,
   ],
   [
@@ -94,9 +94,9 @@ const upstreamDefects: readonly (readonly [name: string, error: RegExp, expressi
     /optional\.\w+\(self\.ratios\)/,
   ],
   [
-    'converting an item of an untyped list after a generic function',
+    'converting an item of an untyped list or optional after a generic function',
     /^'no such overload: \w+\(\w+\)/,
-    /dyn\(.*\)\)\.(distinct|reverse|slice|first|last|unwrapOpt)\(|unwrap\(dyn/,
+    /dyn\(.*\)\)\.(distinct|reverse|slice|first|last|unwrapOpt|value)\(|unwrap\(dyn/,
   ],
 ]
 
