@@ -4,7 +4,7 @@
  */
 import type { ClusterFile } from '../definition/cluster-file.ts'
 
-const megabytes = { process: 40, fakeNode: 0.45, thousandPods: 40 }
+const megabytes = { process: 40, fakeNode: 0.45, thousandPods: 50 }
 
 /** Returns a warning if the cluster, even without pods, needs more than `availableBytes`. */
 export function memoryNotes(
