@@ -46,12 +46,19 @@ function closed(type: CelType): CelType {
   return type.kind === 'parameter' ? dyn : type
 }
 
-/**
- * Whether nothing has determined the type of a list's items, as in `[]` or `dyn(x).distinct()`. Sorting such
- * a list makes cel-go bind that type to `int`, because the overload for `int` is the first that it tries.
- */
+/** Whether nothing has determined the type of a list's items, as in `[]` or `dyn(x).distinct()`. */
 function hasUnboundItems(type: CelType | undefined): boolean {
   return type?.kind === 'list' && type.element.kind === 'parameter'
+}
+
+/**
+ * Kubernetes has an overload of `sort`, `min` and `max` for each ordered type, where Skedia has a generic
+ * one. Unbound items become `int`, because that overload is tried first. A `dyn` list fits them all.
+ */
+function exactResult(name: string, receiver: CelType | undefined, result: CelType): CelType {
+  if (name === 'sort') return hasUnboundItems(receiver) ? types.listOf(int) : result
+  if (name === 'min' || name === 'max') return hasUnboundItems(receiver) ? int : closed(result)
+  return result
 }
 
 const unbound: CelType = { kind: 'parameter', name: '_' }
@@ -392,8 +399,7 @@ class Checker {
     )
     // The types of an inexact check may be wrong, so every overload stays possible.
     this.overloads.set(expression, this.#isExact ? fitting : [...fitting, ...overloads])
-    if (result !== undefined)
-      return name === 'sort' && this.#isExact && hasUnboundItems(args[0]) ? types.listOf(int) : result
+    if (result !== undefined) return this.#isExact ? exactResult(name, args[0], result) : result
     if (expression.node !== 'method') return this.#noOverload(expression, name, args)
     const [receiver = dyn, ...rest] = args
     const list = rest.map(types.typeName).join(', ')

@@ -181,7 +181,9 @@ const formats: Readonly<Record<NameFormat, (text: string) => string[]>> = {
 
 /** Validates an object name. A `generateName` prefix may also end in a dash. */
 export function nameProblems(format: NameFormat, text: string, isPrefix = false): string[] {
-  const checked = isPrefix && text.endsWith('-') ? `${text.slice(0, -1)}a` : text
+  // Like Kubernetes' maskTrailingDash, this also replaces the character before the dash.
+  const isMasked = isPrefix && format !== 'path-segment' && text.length > 1 && text.endsWith('-')
+  const checked = isMasked ? `${text.slice(0, -2)}a` : text
   return formats[format](checked)
 }
 

@@ -69,6 +69,11 @@ export const edgeCases: readonly string[] = [
   "string(quantity('-0Pi').sub(1000000).asApproximateFloat())",
   '[[[1], [1], [1], [1], [1]].flatten(-3)]',
   "cidr('10.0.0.1/128').containsIP(dyn(ip(self.name))) || true",
+  "format.dns1123LabelPrefix().validate('-').hasValue()",
+  "format.dns1123LabelPrefix().validate('a_-').hasValue()",
+  "[dyn(['a']).max()].map(v, string(v))[0]",
+  "[dyn(['a']).min()].map(v, string(v))[0]",
+  '[[].max()].map(v, string(v))[0]',
   // On both sides of the cost limit.
   ...[
     'lists.range(706).sort()',
