@@ -17,6 +17,7 @@ import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { createNodeProcesses } from '../../lib/platform/node/processes.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { ProcessExit } from '../../lib/platform/processes.ts'
+import { deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
 import { type ReadyEvent, renderBanner } from '../output/banner.ts'
 import { type OutputForm, renderNote, renderStep } from '../output/steps.ts'
 
@@ -88,7 +89,12 @@ export async function spawnSupervisor(
       signal: interruption.signal,
     })
   } catch (error) {
-    if (!interruption.signal.aborted) throw error
+    if (!interruption.signal.aborted) {
+      // A new supervisor reports its error just before it exits, and a failed `up` must leave no process.
+      if (options.isInterruptible)
+        await Promise.race([child.exited, sleep(platform.clock, deadlinesMs.request)])
+      throw error
+    }
     if (options.isInterruptible) await child.exited
     throw interrupted(options)
   } finally {
