@@ -1,6 +1,7 @@
 /**
  * Indexes pods and their watchers by `spec.nodeName`. Every kubelet lists and watches its own pods, and the
  * Node authorizer looks them up. Without this index, the work per pod would grow with the cluster.
+ * The watchers of a single object are indexed here too, with its storage key in place of a node's name.
  */
 import { fieldOf } from '../../lib/api/meta/json.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
