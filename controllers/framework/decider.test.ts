@@ -159,6 +159,20 @@ t.test('a cache that cannot catch up stops only the controllers that read it, wh
   t.same([api.all(configMaps).length, running.stalls().size], [0, 0])
 })
 
+for (const outageMs of [30_000, 100_000, 200_000])
+  t.test(`a key does not wait for its backoff when a cache recovers after ${outageMs} ms`, async (t) => {
+    const { world, api, running } = await setUp(collectMaps)
+    api.silenceWatches(secrets)
+    api.readErrors.set('secrets', serviceUnavailable('no Secrets'))
+    api.set(configMaps, mapOf('a'))
+    await world.run(outageMs)
+    t.same([api.all(configMaps).length, running.stalls().size], [1, 1])
+    api.readErrors.clear()
+    while (running.stalls().size > 0) await world.run(100)
+    await world.run(100)
+    t.equal(api.all(configMaps).length, 0)
+  })
+
 type Reconcile = (context: ReconcileContext, map: ConfigMap, api: TestWorld['api']) => Promise<unknown>
 
 /** Runs `reconcile` for the ConfigMap `a`, which has a finalizer if `isHeld`, until nothing is left to do. */

@@ -85,7 +85,11 @@ export class Decider {
         // Forget the interrupted run's reads. A change during the barrier need not queue the key, because the
         // next run sees it, or `release` reports it.
         state.reader?.clear()
-        await this.#snapshot.take(run.unconfirmed, signal)
+        await this.#snapshot.take(run.unconfirmed, signal).catch((error: unknown) => {
+          // Retry as soon as the cache recovers. By then, the key's backoff may have grown to a minute.
+          this.#snapshot.wakeOnStateChange(state.reader)
+          throw error
+        })
       }
     } finally {
       this.#snapshot.release(state.reader)

@@ -66,6 +66,11 @@ export class CacheSnapshot {
     throw serviceUnavailable(`the caches have no common revision after ${attemptsMax} lists`)
   }
 
+  /** Wakes `reader` when the state of one of the snapshot's caches changes. */
+  wakeOnStateChange(reader: ReadSet | undefined): void {
+    for (const { stateReaders } of this.#recordings.keys()) stateReaders.add(reader)
+  }
+
   /** Empties the snapshot, and wakes `reader` if the snapshot has hidden a change from it. */
   release(reader: ReadSet | undefined): void {
     for (const [{ readers }, { stop, undone }] of this.#recordings) {
