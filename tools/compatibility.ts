@@ -27,7 +27,7 @@ function conformanceSection(): string {
   const paragraphs = [
     '## Conformance',
 
-    `The row for 1.36 is from Skedia 0.9.0, and that for 1.33 from a commit before 0.5.0. The tests were built from OpenShift's patched copy of Kubernetes,
+    `The row for 1.36 is from Skedia 0.10.0, and that for 1.33 from a commit before 0.5.0. The tests were built from OpenShift's patched copy of Kubernetes,
 and ran on two runc nodes, in a cluster that acted as the suite's release.`,
     table(['suite', 'commit', 'images', 'run', ...verdicts], rows.toReversed()),
     `\`passed-alone\` counts tests that failed, and then passed with no other test running. Each row is one run, not a
