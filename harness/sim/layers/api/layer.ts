@@ -126,7 +126,7 @@ async function run(scenario: ApiScenario, options: LayerRunOptions): Promise<Sim
     await nemesis.run(scenario.schedule, { endMs: faultsEndMs })
     await playback.converge()
     const [client] = clients
-    if (client && settings.bookmarkMs < 1000) await awaitBookmark(simulation, client, settings.bookmarkMs)
+    if (client && settings.bookmarkMs < 1000) await awaitBookmark(simulation, client, settings)
     if (client && actions.some(({ workload }) => workload === 'allocations'))
       await claimFreeValues(simulation, objects, client)
   }
@@ -201,15 +201,20 @@ export function bootstrapChanges(): Promise<ModelStore['changes']> {
 /**
  * Checks that a quiet watch gets bookmarks. Without bookmarks, its revision would fall out of the apiserver's
  * event window, and its client would have to list again.
+ *
+ * A bookmark is never older than the start of its watch. Without progress notifications, a quiet cache stays
+ * behind the store, so only a watch that starts at the cache's revision can get one.
+ * Source: k8s.io/apiserver pkg/storage/cacher/cache_watcher.go.
  */
 async function awaitBookmark(
   simulation: Simulation,
   api: ComponentClient,
-  intervalMs: number,
+  { bookmarkMs, hasProgress }: ApiScenario['settings'],
 ): Promise<void> {
+  const start = hasProgress ? {} : { resourceVersion: '0' }
   await simulation.eventually('a bookmark', 60_000, async () => {
-    const watch = await api.resource(services, 'unused').watch({ allowWatchBookmarks: true })
-    const event = await Promise.race([watch.read(), simulation.sleep(intervalMs + 100)])
+    const watch = await api.resource(services, 'unused').watch({ ...start, allowWatchBookmarks: true })
+    const event = await Promise.race([watch.read(), simulation.sleep(bookmarkMs + 100)])
     watch.cancel()
     return event?.type === 'BOOKMARK' ? undefined : 'a quiet watch has received none'
   })
