@@ -168,9 +168,10 @@ for (const outageMs of [30_000, 100_000, 200_000])
     await world.run(outageMs)
     t.same([api.all(configMaps).length, running.stalls().size], [1, 1])
     api.readErrors.clear()
-    while (running.stalls().size > 0) await world.run(100)
+    for (let waitedMs = 0; waitedMs < 60_000 && running.stalls().size > 0; waitedMs += 100)
+      await world.run(100)
     await world.run(100)
-    t.equal(api.all(configMaps).length, 0)
+    t.same([api.all(configMaps).length, running.stalls().size], [0, 0])
   })
 
 type Reconcile = (context: ReconcileContext, map: ConfigMap, api: TestWorld['api']) => Promise<unknown>
