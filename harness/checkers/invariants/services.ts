@@ -120,9 +120,10 @@ export const endpointsInvariant: ControllerInvariant = {
   findPendingWork: (objects) =>
     firstProblem(servicesWithSelector(objects), (service) => {
       const found = objects.get(endpoints, keyOf(service))
+      if (!found) return 'has no Endpoints'
       return (
         routingProblem(readyIn(found), backendsOf(service, objects.list(pods, service.metadata.namespace))) ??
-        (found && shapeProblem(service, found, found.subsets?.[0]?.ports))
+        shapeProblem(service, found, found.subsets?.[0]?.ports)
       )
     }),
 }
