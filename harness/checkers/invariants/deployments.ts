@@ -13,7 +13,9 @@ import { controllerOf } from '../../../lib/api/meta/owner.ts'
 import { parseApiTime } from '../../../lib/api/meta/time.ts'
 import type { Deployment, ReplicaSet } from '../../../lib/api/persisted.ts'
 import type { HPAScalingRules } from '../../../lib/api/types.ts'
+import type { ObjectChange } from '../../../lib/client/model/object-log.ts'
 import {
+  changeTermOf,
   countUids,
   firstProblem,
   type ControllerInvariant,
@@ -77,10 +79,25 @@ function isScaling(before: ReplicaSet, after: ReplicaSet, view: ComponentView): 
   )
 }
 
-function scalingProblem(view: ComponentView, set: ReplicaSet, previous: ReplicaSet | undefined): ReadProblem {
+/**
+ * Whether another leader has recently written a ReplicaSet of the same Deployment. Without fencing, which
+ * client-go's leader election does not provide, a paused leader's write can arrive in its successor's term.
+ */
+function hasRivalWrite(change: ObjectChange<ReplicaSet>, view: ComponentView): boolean {
+  const authorOf = ({ causes }: typeof change): string | undefined => causes[0]?.origin.author
+  const ownerOf = ({ after }: typeof change): string | undefined => after && controllerOf(after)?.uid
+  return view.objects
+    .changesOf(replicaSets)
+    .filter((each) => each.revision > view.horizon && ownerOf(each) === ownerOf(change))
+    .some((each) => authorOf(each) === authorOf(change) && changeTermOf(each) !== changeTermOf(change))
+}
+
+function scalingProblem(change: ObjectChange<ReplicaSet>, view: ComponentView): ReadProblem {
+  const { before: previous, after: set } = change
+  if (!set) return undefined
   const deployment = steadyOwner(view, set)
   const before = previous ? desiredReplicasOf(previous) : 0
-  if (!deployment || desiredReplicasOf(set) === before) return undefined
+  if (!deployment || desiredReplicasOf(set) === before || hasRivalWrite(change, view)) return undefined
   const { namespace, uid } = deployment.metadata
   const wanted = desiredReplicasOf(deployment)
   const sets = ownedBy(view.objects.list(replicaSets, namespace), uid)
@@ -177,7 +194,7 @@ export const deploymentInvariant: ControllerInvariant = {
         unless(twins.length === 0, 'duplicates another')
       )
     }),
-    on(replicaSets, ({ before, after }, view) => after && scalingProblem(view, after, before)),
+    on(replicaSets, (change, view) => scalingProblem(change, view)),
     onUpdate(replicaSets, availabilityProblem),
     onUpdate(deployments, (before, after, { wallMs }) => {
       const sinceMs =
