@@ -15,6 +15,7 @@ import type { Deployment, ReplicaSet } from '../../../lib/api/persisted.ts'
 import type { HPAScalingRules } from '../../../lib/api/types.ts'
 import type { ObjectChange } from '../../../lib/client/model/object-log.ts'
 import {
+  authorOf,
   changeTermOf,
   countUids,
   firstProblem,
@@ -84,7 +85,6 @@ function isScaling(before: ReplicaSet, after: ReplicaSet, view: ComponentView): 
  * client-go's leader election does not provide, a paused leader's write can arrive in its successor's term.
  */
 function hasRivalWrite(change: ObjectChange<ReplicaSet>, view: ComponentView): boolean {
-  const authorOf = ({ causes }: typeof change): string | undefined => causes[0]?.origin.author
   const ownerOf = ({ after }: typeof change): string | undefined => after && controllerOf(after)?.uid
   return view.objects
     .changesOf(replicaSets)

@@ -142,6 +142,18 @@ export function countUids(objects: readonly ApiObject[]): number {
   return new Set(objects.map(({ metadata }) => metadata.uid)).size
 }
 
+/**
+ * The author of the change. Undefined if the requests that may have made it come from different leaders or
+ * components.
+ */
+export function authorOf({ causes }: ObjectChange<ApiObject>): string | undefined {
+  const [first] = causes
+  const isClear = causes.every(
+    ({ origin }) => origin.author === first?.origin.author && origin.term === first.origin.term,
+  )
+  return isClear ? first?.origin.author : undefined
+}
+
 export function changeTermOf({ causes }: ObjectChange<ApiObject>): ObservedTerm | undefined {
   return causes[0]?.origin.term
 }

@@ -1,11 +1,18 @@
 /** Checks each change in the log against the API's rules and the invariants of the component that made it. */
 import { fieldOf, isArray, valueAt } from '../../../lib/api/meta/json.ts'
 import { describeWrite, type ApiWrite } from '../../../lib/client/model/api-backend.ts'
-import type { ObjectChange, ObjectLog } from '../../../lib/client/model/object-log.ts'
+import type { ObjectLog } from '../../../lib/client/model/object-log.ts'
 import { accountOf } from '../../../controllers/accounts.ts'
 import { apiRules } from './api-rules.ts'
 import { invariants } from './catalog.ts'
-import { type ReadProblem, type SafetyRule, unless, ComponentView, changeTermOf } from './invariant.ts'
+import {
+  authorOf,
+  type ReadProblem,
+  type SafetyRule,
+  unless,
+  ComponentView,
+  changeTermOf,
+} from './invariant.ts'
 import { type DecisionStart, isIrreversible, isIrreversibleCall } from './irreversible.ts'
 import type { Violate } from '../verdict.ts'
 
@@ -112,18 +119,6 @@ export function monitorInvariants(options: InvariantMonitorOptions): (write: Api
       if (problem) violate(name, `the driver was asked to ${problem}`)
     }
   }
-}
-
-/**
- * The author of the change. Undefined if the requests that may have made it come from different leaders or
- * components.
- */
-function authorOf({ causes }: ObjectChange): string | undefined {
-  const [first] = causes
-  const isClear = causes.every(
-    ({ origin }) => origin.author === first?.origin.author && origin.term === first.origin.term,
-  )
-  return isClear ? first?.origin.author : undefined
 }
 
 /** Describes something that one of the components has yet to do. */
