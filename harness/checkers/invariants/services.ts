@@ -139,18 +139,21 @@ export const endpointSliceInvariant: ControllerInvariant = {
     ),
   ],
   findPendingWork: (objects) =>
-    firstProblem(
-      servicesWithSelector(objects),
-      (service) =>
+    firstProblem(servicesWithSelector(objects), (service) => {
+      const slices = ownedBy(objects.list(endpointSlices), service.metadata.uid)
+      // A Service without backends has an empty slice.
+      if (isLive(service) && slices.length === 0) return 'has no EndpointSlice'
+      return (
         routingProblem(
           slicedAddresses(objects, service, sliceManager),
           backendsOf(service, objects.list(pods, service.metadata.namespace)),
         ) ??
         firstProblem(
-          ownedBy(objects.list(endpointSlices), service.metadata.uid),
+          slices,
           (slice) => shapeProblem(service, slice, slice.ports) ?? hintProblem(service, slice),
-        ),
-    ),
+        )
+      )
+    }),
 }
 
 export const mirroringInvariant: ControllerInvariant = {
