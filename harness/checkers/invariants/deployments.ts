@@ -83,6 +83,7 @@ function isScaling(before: ReplicaSet, after: ReplicaSet, view: ComponentView): 
 /**
  * Whether another leader has recently written a ReplicaSet of the same Deployment. Without fencing, which
  * client-go's leader election does not provide, a paused leader's write can arrive in its successor's term.
+ * The horizon is never before the term began, so the same write of a fenced leader fails the check `fencing`.
  */
 function hasRivalWrite(change: ObjectChange<ReplicaSet>, view: ComponentView): boolean {
   const ownerOf = ({ after }: typeof change): string | undefined => after && controllerOf(after)?.uid
