@@ -131,4 +131,11 @@ export const planeBugs: readonly SourcePatch[] = [
     replace: 'availableOf(set)',
     workload: 'deployments',
   },
+  {
+    name: 'a-rollout-surges-by-one-pod-too-many',
+    file: 'controllers/deployment/rolling.ts',
+    find: 'fenceposts(deployment).maxSurge - total',
+    replace: 'fenceposts(deployment).maxSurge + 1 - total',
+    workload: 'deployments',
+  },
 ]
