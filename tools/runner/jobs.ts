@@ -36,6 +36,12 @@ const idleTests = new Set([
 const slowLayers = new Set(['progress', 'operations', 'life'])
 /** Tests of real processes share ports and addresses, so they run one at a time, beside other jobs. */
 const machineLane = { cores: 1, lane: 'machine', timeoutSeconds: 900 }
+/**
+ * Nothing may run beside these. They measure what a cluster does with its share of the CPU, or expect the
+ * verdict of a rollout, which is inconclusive on a starved machine.
+ */
+const quietTests =
+  /\/(overload|starved)\.nightly\.|^harness\/real\/rollout\/(installation|web-cases)\.|\/rollout\.kernel\./
 /** These start no cluster, and use no fixed port or address. */
 const portlessTests =
   /^(lib\/platform\/node\/network|kubelet\/(images|runtime\/oci)|test\/(containerd|power-cuts|upstream\/node))\//
@@ -61,7 +67,16 @@ export function quickJobs(times: number): readonly RunnerJob[] {
 /** What `npm run test:full` adds. */
 export function remainingJobs(times: number): readonly RunnerJob[] {
   const slow = unitTests(times).filter(({ step }) => step === 'slow')
-  return [...staticChecks(), ...realTests(), ...slow, ...remainingSimulations(times)]
+  return [...staticChecks(), ...quietFirst(realTests()), ...slow, ...remainingSimulations(times)]
+}
+
+/** Gives each quiet test the whole machine. They come first, so that no core idles until a long job ends. */
+function quietFirst(jobs: readonly RunnerJob[]): readonly RunnerJob[] {
+  const quiet = jobs.filter(({ name }) => quietTests.test(name))
+  return [
+    ...quiet.map((job) => ({ ...job, cores: Number.POSITIVE_INFINITY })),
+    ...jobs.filter((job) => !quiet.includes(job)),
+  ]
 }
 
 function realTests(): readonly RunnerJob[] {
@@ -92,8 +107,6 @@ function changedPaths(): readonly string[] {
   return (git('diff', '--name-only', base) + git('ls-files', '--others', '--exclude-standard')).split('\n')
 }
 
-/** These measure what a cluster does with its share of the CPU, so nothing may run beside them. */
-const quietTests = /^test\/e2e\/(overload|starved)\./
 /** These share no ports or addresses with other tests. */
 const independentTests =
   /^(cluster\/library|harness\/(checkers|controller-test|playground|report|sim)|test\/(containerd|planted|power-cuts|tlc))\//
@@ -103,21 +116,19 @@ const longTests = /\/(controller-test|planted|progress\/matrix)\.nightly\./
 /** The machine lane takes longest, and other jobs fill the remaining cores. */
 export function nightlyJobs(times: number): readonly RunnerJob[] {
   const files = testFiles('nightly', { cores: 1, timeoutSeconds: 7200 })
-  const quiet = files.filter(({ name }) => quietTests.test(name))
   const independent = files.filter(({ name }) => independentTests.test(name))
-  const onThisMachine = files.filter((job) => !quiet.includes(job) && !independent.includes(job))
+  const onThisMachine = files.filter((job) => !independent.includes(job))
   const longerAtNight = [...realTests(), ...unitTests(times)].filter(({ name, step }) => {
     const source = readFileSync(name, 'utf8')
     const isPropertyTest = ['unit', 'slow'].includes(step) && /\bruns\(/.test(source)
     return isPropertyTest || /^import \{[^}]*\bnightly\b/m.test(source)
   })
-  return [
-    ...quiet.map((job) => ({ ...job, cores: Number.POSITIVE_INFINITY })),
+  return quietFirst([
     ...onThisMachine.map((job) => ({ ...job, lane: 'machine' })),
     ...independent.filter(({ name }) => longTests.test(name)),
     ...independent.filter(({ name }) => !longTests.test(name)),
     ...longerAtNight,
-  ]
+  ])
 }
 
 function staticChecks(): readonly RunnerJob[] {

@@ -112,11 +112,27 @@ t.test('the nightly run has every nightly file once, and only those that need qu
   )
   t.same(
     jobs.filter(({ cores }) => cores > 1).map(({ name }) => name),
-    ['test/e2e/overload.nightly.test.ts', 'test/e2e/starved.nightly.test.ts'],
+    [
+      'harness/real/rollout/web-cases.nightly.test.ts',
+      'test/e2e/overload.nightly.test.ts',
+      'test/e2e/starved.nightly.test.ts',
+    ],
   )
   t.ok(
     jobs.some(({ name }) => name === 'raft/log.test.ts'),
     'a property test',
+  )
+})
+
+t.test('the tests that expect the verdict of a rollout run alone', async (t) => {
+  const { jobs } = readPlan(['--remainder'], {})
+  t.same(
+    jobs.filter(({ cores }) => cores === Number.POSITIVE_INFINITY).map(({ name }) => name),
+    [
+      'harness/real/rollout/web-cases.kernel.test.ts',
+      'test/e2e/failures/rollout.kernel.test.ts',
+      'harness/real/rollout/installation.e2e.test.ts',
+    ],
   )
 })
 
