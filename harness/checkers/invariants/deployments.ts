@@ -11,7 +11,7 @@ import { findCondition } from '../../../lib/api/meta/conditions.ts'
 import { resolveIntOrPercent } from '../../../lib/api/meta/int-or-string.ts'
 import { controllerOf } from '../../../lib/api/meta/owner.ts'
 import { parseApiTime } from '../../../lib/api/meta/time.ts'
-import type { Deployment, ReplicaSet } from '../../../lib/api/persisted.ts'
+import type { Deployment, Pod, ReplicaSet } from '../../../lib/api/persisted.ts'
 import type { HPAScalingRules } from '../../../lib/api/types.ts'
 import type { ObjectChange } from '../../../lib/client/model/object-log.ts'
 import {
@@ -110,11 +110,13 @@ function scalingProblem(change: ObjectChange<ReplicaSet>, view: ComponentView): 
     // adopted.
     const rivals = before > 0 ? sets.filter((each) => wantedImage(each) !== wantedImage(set)) : old
     // A rollout also waits for terminating pods, whose containers still run.
-    const running = view
-      .matchingInEveryRecentState(pods, namespace, (pod) =>
-        before > 0 ? isPodActive(pod) : !isPodTerminal(pod),
-      )
-      .filter((pod) => rivals.some(({ metadata }) => metadata.uid === controllerOf(pod)?.uid))
+    const isRunning = (pod: Pod): boolean => (before > 0 ? isPodActive(pod) : !isPodTerminal(pod))
+    // A pod that was adopted only recently may still be an orphan in the cache.
+    const running = view.matchingInEveryRecentState(
+      pods,
+      namespace,
+      (pod) => isRunning(pod) && rivals.some(({ metadata }) => metadata.uid === controllerOf(pod)?.uid),
+    )
     return unless(
       !isGrowing || sum(rivals.map(desiredReplicasOf)) + running.length === 0,
       'was scaled up before the old pods were gone',
