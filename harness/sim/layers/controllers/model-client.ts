@@ -193,6 +193,8 @@ function openWatch(
       return arrived.shift()
     },
     cancel,
-    requestBookmark: () => link.call({ serve: serveBookmark, timeoutMs: timeoutMsDefault, signal, lost }),
+    // As in `lib/client/bookmarks.ts`, the request goes on when its watch ends.
+    requestBookmark: () =>
+      link.call({ serve: serveBookmark, timeoutMs: timeoutMsDefault, signal: undefined, lost }),
   }
 }
