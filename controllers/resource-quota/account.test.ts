@@ -66,6 +66,23 @@ t.test('a pod past its grace period is refunded, and not again when it is delete
   t.end()
 })
 
+for (const wasReleased of [false, true])
+  t.test(
+    `a pod that a snapshot still shows is refunded once, ${wasReleased ? 'before' : 'at'} its deletion`,
+    (t) => {
+      const { object } = podNamed('stuck', { deleted: true })
+      const metadata = { ...object.metadata, deletionGracePeriodSeconds: 30 }
+      const stuck: CountedObject = { subject, object: { ...object, metadata } }
+      const account = new QuotaAccount([stuck], epochMs)
+      // One more pod has been charged, and is not in the snapshot.
+      const inventory = { quota: quotaWith('2'), objects: [stuck], ...at(31_000) }
+      if (wasReleased) account.plan(inventory)
+      account.changed(inventory.quota, stuck, undefined)
+      t.equal(account.plan(inventory).status.used?.['pods'], '1')
+      t.end()
+    },
+  )
+
 t.test('the usage of a kind that cannot be read stays, and its refund waits', (t) => {
   const account = new QuotaAccount([], epochMs)
   account.changed(quotaWith('2'), podNamed('a'), undefined)

@@ -88,6 +88,11 @@ export class QuotaAccount {
   #credit: Resources = new Map()
   /** Pods that still exist but were refunded because their grace period expired. */
   readonly #released: Set<string>
+  /**
+   * The objects that have freed usage since the last plan. `changed` runs ahead of the snapshot, so the next
+   * plan can still see them as they were before.
+   */
+  readonly #recentlyFreed = new Set<string>()
   readonly #lost = new LostCharges()
 
   /**
@@ -105,6 +110,7 @@ export class QuotaAccount {
   ): boolean {
     if (before && this.#released.has(uidOf(before))) {
       if (!after) this.#released.delete(uidOf(before))
+      this.#recentlyFreed.add(uidOf(before))
       return false
     }
     const usedBefore = usedBy(quota, before ? [before] : [], beforeAnyEndMs)
@@ -116,15 +122,17 @@ export class QuotaAccount {
     }
     const freed = surplusOf(usedBefore, usedAfter)
     this.#credit = addResources(this.#credit, freed)
+    if (before && freed.size > 0) this.#recentlyFreed.add(uidOf(before))
     return freed.size > 0
   }
 
   plan({ quota, objects, isCounted, wallMs, monotonicMs }: QuotaInventory): AccountPlan {
     for (const pod of overduePods(objects, wallMs)) {
-      if (this.#released.has(uidOf(pod))) continue
+      if (this.#released.has(uidOf(pod)) || this.#recentlyFreed.has(uidOf(pod))) continue
       this.#credit = addResources(this.#credit, usedBy(quota, [pod], beforeAnyEndMs))
       this.#released.add(uidOf(pod))
     }
+    this.#recentlyFreed.clear()
     const stored = quota.status.used ?? {}
     const all = usedBy(quota, objects, wallMs)
     const measured = new Map([...all].filter(([name]) => isCounted(name)))
