@@ -78,6 +78,21 @@ for (const end of ['finishes', 'is deleted'])
     t.equal(others().length, 1)
   })
 
+t.test('the next run replaces an active Job that has lost its owner reference', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers: ['cronjob-controller'], nodes: 0 })
+  const { api } = world
+  api.set(cronJobs, { ...minutely, spec: { ...minutely.spec, concurrencyPolicy: 'Replace' } } as CronJob)
+  await world.run(65_000)
+  const name = api.all(jobs)[0]?.metadata.name ?? ''
+  api.change(jobs, 'default', name, (job) => ({
+    ...job,
+    metadata: { ...job.metadata, ownerReferences: [] },
+  }))
+  await world.run(60_000)
+  t.equal(api.get(jobs, 'default', name), undefined)
+  t.equal(api.all(jobs).length, 1)
+})
+
 for (const isLeaderReplaced of [false, true])
   t.test(
     `a time before the edit of a schedule is not due${isLeaderReplaced ? ', for a new leader either' : ''}`,

@@ -33,7 +33,7 @@ export const cronJobController: ControllerDefinition = {
 async function reconcile(context: ReconcileContext, cronJob: CronJob): Promise<ReconcileResult | void> {
   const { uid, namespace } = cronJob.metadata
   const jobs = context.read(jobResource)
-  // A Job that has lost its owner reference still counts as active until it finishes.
+  // A Job that has lost its owner reference still counts as active until it finishes or is replaced.
   const missing = (cronJob.status.active ?? [])
     .map(({ name = '', uid: active = '' }) => {
       const job = jobs.get(namespace, name)
@@ -68,8 +68,7 @@ async function execute(
   const run = async () => {
     for (const { name = '', uid } of plan.replace) {
       const job = context.read(jobResource).get(namespace, name)
-      if (job && job.metadata.uid === uid && isControlledBy(job, cronJob))
-        await deleteJob(context, cronJob, job)
+      if (job && job.metadata.uid === uid) await deleteJob(context, cronJob, job)
     }
     next = status
     if (plan.run) next = await start(context, cronJob, status, plan.run)

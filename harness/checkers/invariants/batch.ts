@@ -198,6 +198,8 @@ export const ttlAfterFinishedInvariant: ControllerInvariant = {
 
 const scheduledMsOf = ({ metadata }: Job): number => Number(metadata.name.split('-').at(-1)) * minuteMs
 const lastRunMs = ({ status }: CronJob): number => parseApiTime(status.lastScheduleTime) ?? 0
+const lists = ({ status }: CronJob, { metadata }: Job): boolean =>
+  Boolean(status.active?.some(({ uid }) => uid === metadata.uid))
 
 const latenessMsMax = ({ spec }: CronJob): number => (spec.startingDeadlineSeconds ?? Infinity) * 1000
 const historyLimitOf = ({ spec }: CronJob, outcome: string): number =>
@@ -231,8 +233,7 @@ export const cronJobInvariant: ControllerInvariant = {
         job.metadata.namespace,
         (each) => controllerOf(each)?.uid === controllerOf(job)?.uid && !isFinished(each),
       )
-      const isListed = ({ status }: CronJob): boolean =>
-        running.some(({ metadata }) => status.active?.some(({ uid }) => uid === metadata.uid))
+      const isListed = (owner: CronJob): boolean => running.some((each) => lists(owner, each))
       return (
         unless(
           dueMs <= view.wallMs && owners.some((owner) => dueTimesMs(owner).includes(dueMs)),
@@ -254,7 +255,10 @@ export const cronJobInvariant: ControllerInvariant = {
     }),
     onDelete(jobs, (job, view) => {
       const owners = view.owners(cronJobs, job)
-      const isReplaced = !isFinished(job) && owners.some(({ spec }) => spec.concurrencyPolicy === 'Replace')
+      // As in Kubernetes, a run replaces every Job that is listed as active, whoever owns it.
+      const listers = view.all(cronJobs, job.metadata.namespace).filter((each) => lists(each, job))
+      const isReplaced =
+        !isFinished(job) && [...owners, ...listers].some(({ spec }) => spec.concurrencyPolicy === 'Replace')
       const outcome = has(job, 'Failed') ? 'Failed' : 'Complete'
       const alike = ownedBy(view.all(jobs, job.metadata.namespace), controllerOf(job)?.uid).filter((each) =>
         has(each, outcome),
@@ -267,8 +271,6 @@ export const cronJobInvariant: ControllerInvariant = {
       )
     }),
     onUpdate(cronJobs, (before, after, { objects }) => {
-      const lists = ({ status }: CronJob, { metadata }: Job): boolean =>
-        Boolean(status.active?.some(({ uid }) => uid === metadata.uid))
       return (
         unless(lastRunMs(after) >= lastRunMs(before), 'went back to an earlier run') ??
         firstProblem(objects.list(jobs, after.metadata.namespace), (job) =>
