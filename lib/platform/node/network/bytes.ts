@@ -42,7 +42,8 @@ export function wrapSocket(socket: Socket, head?: Uint8Array): ByteConnection {
     signal()
   })
   socket.on('error', (error) => {
-    failure = error
+    // After the peer's end of the stream, an error concerns only writes.
+    if (!hasEnded) failure = error
     signal()
   })
   socket.on('close', () => {
