@@ -13,13 +13,15 @@ import type { RunnerJob } from './runner/jobs.ts'
 import { resultsPath } from './runner/nightly-results.ts'
 import { type RunnerPlan, readPlan } from './runner/plan.ts'
 import { runPool } from './runner/pool.ts'
-import { notesOf, withoutPasses } from './runner/tap-output.ts'
+import { firstFailureOf, notesOf, withoutPasses } from './runner/tap-output.ts'
 import { failUnexpectedSkips, formatCounts, isEmptyRun, noTests, type JobVerdict } from './runner/verdict.ts'
 import { watchTests } from './runner/watch.ts'
 
 interface Result extends JobVerdict {
   readonly job: RunnerJob
   readonly seconds: number
+  /** What the summary repeats of a failed job, whose output may be thousands of lines further up. */
+  readonly excerpt?: string
 }
 
 const failureLinesMax = 200
@@ -68,7 +70,8 @@ async function runJob(
   if (verdict.failure !== undefined) {
     console.log(`✗ ${line}: ${verdict.failure}${output === '' ? '' : `; full output in ${logPathOf(job)}`}`)
     console.log(withoutPasses(output).split('\n').slice(0, failureLinesMax).join('\n'))
-    return { ...verdict, job, seconds, failed: Math.max(1, verdict.failed) }
+    const excerpt = `✗ ${job.name}: ${verdict.failure}\n${firstFailureOf(output)}`.trimEnd()
+    return { ...verdict, job, seconds, excerpt, failed: Math.max(1, verdict.failed) }
   }
   if (!isEmptyRun([verdict])) {
     console.log(`✓ ${line}`)
@@ -81,6 +84,7 @@ function printSummary(results: readonly Result[]): void {
   console.log('')
   for (const { job, skipped } of results)
     for (const reason of new Set(skipped)) console.log(`- skipped in ${job.name}: ${reason}`)
+  for (const { excerpt } of results) if (excerpt !== undefined) console.log(excerpt)
   for (const step of new Set(results.map(({ job }) => job.step))) {
     const own = results.filter(({ job }) => job.step === step)
     const seconds = own.reduce((total, result) => total + result.seconds, 0)

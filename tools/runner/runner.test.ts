@@ -8,7 +8,7 @@ import { runProgram } from './command.ts'
 import { isAffected, stageFor } from './imports.ts'
 import { readPlan } from './plan.ts'
 import { runPool } from './pool.ts'
-import { notesOf, readTap, withoutPasses } from './tap-output.ts'
+import { firstFailureOf, notesOf, readTap, withoutPasses } from './tap-output.ts'
 import { failUnexpectedSkips, formatCounts, isEmptyRun, noTests } from './verdict.ts'
 
 t.test('a command finishes even if a descendant keeps its output open', async (t) => {
@@ -81,6 +81,12 @@ t.test('only the failures of a failed file are shown', async (t) => {
   const output = '# Subtest: a\n    ok 1\n    1..1\nok 1 - a\n\n# Subtest: b\n    not ok 1\nnot ok 2 - b'
   t.equal(withoutPasses(output), '# Subtest: b\n    not ok 1\nnot ok 2 - b')
   t.equal(withoutPasses('   7% · 6 seeds · 1 a second · 80 s left\n✗ seed 7 violated'), '✗ seed 7 violated')
+})
+
+t.test('the summary repeats the first failed assertion with its diagnostics', async (t) => {
+  const first = '    not ok 2 - equal\n      ---\n      found: 1'
+  t.equal(firstFailureOf(`# Subtest: a\n    ok 1\n${first}\nnot ok 1 - a\n`), first)
+  t.equal(firstFailureOf('ok 1 - a\n'), '')
 })
 
 t.test('jobs run in parallel unless they share a lane or need all cores', async (t) => {

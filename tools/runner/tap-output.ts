@@ -65,3 +65,8 @@ export function withoutPasses(output: string): string {
   }
   return kept.join('\n')
 }
+
+/** The first failed assertion, and the start of its diagnostics. Empty if there is none. */
+export function firstFailureOf(output: string): string {
+  return /^ *not ok \d+.*(\n +.*){0,11}/m.exec(output)?.[0] ?? ''
+}
