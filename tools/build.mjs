@@ -44,8 +44,10 @@ export async function build(root, stage) {
   if (stage === 'package') await update(root, 'package', shipped, () => writeDeclarations(root))
 }
 
+/** Skips hidden files. Editors and file managers write them, and a needless build would replace the bundle of a running cluster. */
 function* walk(root, directory) {
   for (const entry of readdirSync(join(root, directory), { withFileTypes: true })) {
+    if (entry.name.startsWith('.')) continue
     const path = `${directory}/${entry.name}`
     if (entry.isDirectory()) yield* walk(root, path)
     else if (entry.isFile()) yield path

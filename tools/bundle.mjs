@@ -6,7 +6,7 @@
  */
 import { decode, encode } from '@jridgewell/sourcemap-codec'
 import { build } from 'esbuild'
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { readRewritten } from './object-spread.mjs'
 import { reportPagePlugin } from './report-page.mjs'
@@ -35,10 +35,18 @@ const sourcePlugin = {
   },
 }
 
+/** Renames the directory first, because a process that exits during the removal would write its code cache into it. */
+function removeBundle(outdir) {
+  const old = `${outdir}.old`
+  rmSync(old, { recursive: true, force: true })
+  if (existsSync(outdir)) renameSync(outdir, old)
+  rmSync(old, { recursive: true, force: true })
+}
+
 /** @throws the errors that esbuild reports */
 export async function bundle(root) {
   const outdir = join(root, 'dist', 'bundle')
-  rmSync(outdir, { recursive: true, force: true })
+  removeBundle(outdir)
   const { metafile } = await build({
     absWorkingDir: root,
     entryPoints: entries,

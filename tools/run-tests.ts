@@ -4,6 +4,7 @@
  */
 import { spawnSync } from 'node:child_process'
 import { setMaxListeners } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { messageOf } from '../lib/platform/assert.ts'
 import { batched } from './runner/batching.ts'
@@ -80,7 +81,7 @@ async function runJob(
   return { ...verdict, job, seconds }
 }
 
-function printSummary(results: readonly Result[]): void {
+function printSummary(results: readonly Result[], wasRebuilt: boolean): void {
   console.log('')
   for (const { job, skipped } of results)
     for (const reason of new Set(skipped)) console.log(`- skipped in ${job.name}: ${reason}`)
@@ -95,6 +96,8 @@ function printSummary(results: readonly Result[]): void {
     )
   }
   if (isEmptyRun(results)) console.log('✗ no test ran')
+  if (wasRebuilt)
+    console.log('✗ dist was rebuilt under the running tests, because a source directory changed')
   console.log(`\nfinished in ${(process.uptime() / 60).toFixed(1)} minutes\n${formatCounts(results)}`)
 }
 
@@ -118,6 +121,11 @@ function buildFor(jobs: readonly RunnerJob[]): boolean {
   return spawnSync(process.execPath, ['tools/setup.mjs', `--${stage}`], { stdio: 'inherit' }).status === 0
 }
 
+/** Some tests run the build, which replaces files under the other tests if a source directory has changed. */
+function readBuiltSources(): string {
+  return readFileSync('dist/.modules.json', 'utf8')
+}
+
 /** Source maps give a failure its TypeScript line, but slow down every stack trace. */
 function processesFor({ jobs, grep, results }: RunnerPlan): readonly RunnerJob[] {
   if (jobs.length === 1 && jobs[0]?.step === 'unit')
@@ -139,6 +147,7 @@ async function main(): Promise<number> {
     return 0
   }
   if (!buildFor(plan.jobs)) return 1
+  const builtSources = readBuiltSources()
   const signal = abortOnInterrupt()
   const results: Result[] = []
   const jobs = processesFor(plan)
@@ -151,8 +160,9 @@ async function main(): Promise<number> {
     results.push(result)
     plan.results?.record(job.name, result, result.seconds)
   })
-  printSummary(results)
-  return isEmptyRun(results) || results.some(({ failed }) => failed > 0) ? 1 : 0
+  const wasRebuilt = readBuiltSources() !== builtSources
+  printSummary(results, wasRebuilt)
+  return wasRebuilt || isEmptyRun(results) || results.some(({ failed }) => failed > 0) ? 1 : 0
 }
 
 process.exitCode = await main()
