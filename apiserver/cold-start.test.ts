@@ -1,6 +1,5 @@
 /** An apiserver that starts in a large cluster, whose clients all list at once. */
 import t from 'tap'
-import { deferred } from '../lib/platform/async/deferred.ts'
 import { ServerWorld } from './server.fixture.ts'
 import { keyText } from './storage/keys.ts'
 
@@ -27,7 +26,7 @@ t.test('startup does not read the ConfigMaps of users', async (t) => {
 
 t.test('while a watch cache loads, two lists scan the store and the others get 429', async (t) => {
   const world = await worldOf().start()
-  const store = deferred()
+  const store = Promise.withResolvers<void>()
   const range = world.store.range.bind(world.store)
   world.store.range = async (request) => {
     if (keyText(request.key).startsWith('/registry/pods/')) await store.promise

@@ -3,7 +3,6 @@ import { componentStatuses } from '../lib/api/core/component-status.ts'
 import { subresourcesOf } from '../lib/api/meta/kind-definition.ts'
 import { methodNotSupported, pageNotFound } from '../lib/api/meta/status.ts'
 import type { Verb } from '../lib/api/kind.ts'
-import { extend } from '../lib/platform/collections/extend.ts'
 import type { HttpResponse } from '../lib/platform/network.ts'
 import { serveComponentStatuses } from './component-statuses.ts'
 import { SchemaOutdated, withCurrentSchema } from './custom-resources/current-schema.ts'
@@ -41,7 +40,7 @@ async function serveKind(parts: Parts, exchange: RequestExchange): Promise<HttpR
   if (kind.namespaced && info.namespace === '' && !isCrossNamespace(info.verb))
     throw info.name === '' ? methodNotSupported(kind, info.verb) : pageNotFound()
   if (!kind.namespaced && info.namespace !== '' && !isNamespaceItself(info)) throw pageNotFound()
-  const request = extend(exchange, { kind, parents })
+  const request = { ...exchange, kind, parents }
   if (kind.deprecation !== undefined && parts.features.minor >= (kind.deprecatedSince ?? 0)) {
     exchange.warnings.push(kind.deprecation)
     recordDeprecatedUse(parts.platform.metrics, kind)

@@ -7,7 +7,6 @@ import type { Kind } from '../lib/api/kind.ts'
 import { isJson } from '../lib/api/meta/codec.ts'
 import { aliasesMax } from '../lib/api/meta/yaml.ts'
 import { defined } from '../lib/platform/assert.ts'
-import { extend } from '../lib/platform/collections/extend.ts'
 import type { SideResponse, SideServer } from './config.ts'
 import type { Parts } from './parts.ts'
 import { CelHistory } from './pipeline/cel-history.ts'
@@ -52,7 +51,7 @@ export function withOffloading(parts: Parts, side: SideServer, main: RouteHandle
       reason && merged(exchange, await side.serve({ method, url, headers, body, user }, signal))
     if (response) return response
     const onCost = reason ? undefined : cel.listener(info)
-    const here = extend(exchange, { http: { ...http, body: sourceOf(body) }, prefetched, onCost })
+    const here = { ...exchange, http: { ...http, body: sourceOf(body) }, prefetched, onCost }
     if (info.verb !== 'deletecollection') return await main(here)
     // A deletecollection lists its objects on the main thread, because the side server would need a second
     // copy of all objects of the kind. Only the large objects are deleted on the side server.

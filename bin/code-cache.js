@@ -1,7 +1,7 @@
 /**
  * Runs the bundle with V8's code cache, so that a process parses and compiles only what its earlier runs did not.
- * Node 20 has no such cache for ES modules, and only a script can be serialized after it has run. Each chunk is
- * therefore converted to a script when it is first loaded.
+ * Each chunk is converted to a script when it is first loaded. A script's cache can grow over several runs, and the
+ * library can give a script its own globals. Node's `enableCompileCache` allows neither.
  *
  * The caches are written at exit, next to the bundle, so a rebuild or reinstall removes them. Without write access
  * there is no cache. They hold only compiled code, which is used if the chunk's text still has the same checksum.

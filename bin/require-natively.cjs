@@ -5,8 +5,8 @@
  */
 const { runInThisContext } = require('node:vm')
 
-if (!runInThisContext('process').features.require_module)
-  throw new Error(`require('skedia') needs Node 20.19+, 22.13+ or 24+, and this is Node ${process.versions.node}`)
+if (Number.parseInt(process.versions.node) < 26)
+  throw new Error(`require('skedia') needs Node 26 or later, and this is Node ${process.versions.node}`)
 
 const nativeRequire = runInThisContext('process').getBuiltinModule('node:module').createRequire(__filename)
 

@@ -11,12 +11,10 @@ import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 
-const [major, minor] = process.versions.node.split('.').map(Number)
-// The command also runs on some versions that the library and the build do not support.
-if (major < 20 || (major === 20 && minor < 19) || major === 21 || (major === 22 && minor < 2)) {
+if (Number.parseInt(process.versions.node) < 26) {
   process.stderr.write(
-    `✗ skedia needs Node 20.19+, 22.13+ or 24+ — this is Node ${process.versions.node}\n` +
-      '  fix    install Node 22 or 24 from https://nodejs.org, or: npx -p node@22 skedia …\n' +
+    `✗ skedia needs Node 26 or later — this is Node ${process.versions.node}\n` +
+      '  fix    install Node 26 from https://nodejs.org, or: npx -p node@26 skedia …\n' +
       '  code   E_NODE_VERSION    docs/errors.md#e_node_version\n',
   )
   process.exit(64)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { replicaSets } from '../lib/api/apps/replica-set.ts'
 import { pods } from '../lib/api/core/pod.ts'
@@ -37,8 +37,8 @@ const observe = (replicaSet: ReplicaSet, owned = podsOf(0)) => ({
   nowMs: epochMs + 60_000,
 })
 
-t.test('the plan creates or deletes exactly the difference, up to the burst limit', (t) => {
-  fc.assert(
+t.test('the plan creates or deletes exactly the difference, up to the burst limit', async (t) => {
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 1500 }), fc.integer({ min: 0, max: 700 }), (replicas, count) => {
       const action = planReplicaSet(observe(setOf(replicas), podsOf(count)))
       const change =
@@ -50,7 +50,6 @@ t.test('the plan creates or deletes exactly the difference, up to the burst limi
     { numRuns: runs(60) },
   )
   t.pass('60 sizes')
-  t.end()
 })
 
 t.test('a ReplicaSet that is being deleted creates and deletes no pods', (t) => {

@@ -1,6 +1,6 @@
 // A lock on a lease, broken by a paused holder: node examples/lock.mjs
 // The same lock with a fencing token:           node examples/lock.mjs --fenced
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { linearizable, simulate } from 'skedia/testing'
 
 const isFenced = process.argv.includes('--fenced')
@@ -43,7 +43,7 @@ const counter = {
 
 const pauses = fc.array(fc.nat(4).map((seconds) => seconds * 1000), { minLength: 2, maxLength: 3 })
 
-const property = fc.asyncProperty(pauses, async (pausesMs) => {
+const property = fc.property(pauses, async (pausesMs) => {
   const history = []
   const work = async (context, pauseMs, index) => {
     const callMs = context.nowMs()
@@ -60,6 +60,10 @@ const property = fc.asyncProperty(pauses, async (pausesMs) => {
   linearizable(history, counter, { onInconclusive: 'fail' })
 })
 
-const { failed, counterexample, errorInstance } = await fc.check(property, { numRuns: 5, seed: 1 })
-console.log(failed ? `pauses of ${counterexample[0].join(' and ')} ms: ${errorInstance.message}` : 'held')
-process.exitCode = failed ? 1 : 0
+function onAllRunsComplete({ failed, counterexample, errorInstance }) {
+  console.log(failed ? `pauses of ${counterexample[0].join(' and ')} ms: ${errorInstance.message}` : 'held')
+  process.exitCode = failed ? 1 : 0
+}
+
+// This plugin replaces fast-check's own report, which would throw.
+await fc.assert(property, { numRuns: 5, seed: 1, noDefaultPlugins: true, plugins: [() => ({ onAllRunsComplete })] })

@@ -1,6 +1,6 @@
 // A custom property of the store, checked in virtual time: node examples/properties.mjs
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { faults, linearizable, simulate, StoreError } from 'skedia/testing'
 
 const key = Buffer.from('/mine/counter')
@@ -22,7 +22,7 @@ async function task({ store, sleep }) {
 }
 
 await fc.assert(
-  fc.asyncProperty(faults({ kinds: ['power-cut', 'partition', 'pause'] }), async (schedule) => {
+  fc.property(faults({ kinds: ['power-cut', 'partition', 'pause'] }), async (schedule) => {
     linearizable(await simulate(schedule, { task }), { onInconclusive: 'fail' })
   }),
   { numRuns: 2, seed: 1 },

@@ -6,7 +6,7 @@
  *   (1 2)                  voters 1 2
  *   (1 2)&(1) ~3 ^1 auto   joint: incoming 1 2, outgoing 1, learner 3, learnersNext 1, autoLeave
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { defined } from '../lib/platform/assert.ts'
 import { runs } from '../lib/platform/testing/runs.ts'
@@ -187,7 +187,7 @@ void t.test('formance 1468: no sequence of changes makes a member both voter and
     },
   )
   let taken = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { maxLength: 12 }), (changes) => {
       let conf = initialConfState([toMemberId('1')])
       for (const text of changes) {

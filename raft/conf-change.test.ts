@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { assert } from '../lib/platform/assert.ts'
 import { runs } from '../lib/platform/testing/runs.ts'
@@ -110,7 +110,7 @@ void t.test('every quorum before a change intersects every quorum after it', asy
     { maxLength: 6 },
   )
   let compared = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.subarray(ids, { minLength: 1 }), steps, (voters, changes) => {
       let state = initialConfState(voters)
       for (const step of changes) {

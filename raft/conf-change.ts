@@ -37,8 +37,7 @@ export interface ConfChange {
 }
 
 export type ConfChangeResult =
-  | { readonly ok: true; readonly confState: ConfState }
-  | ({ readonly ok: false } & ChangeRefusal)
+  { readonly ok: true; readonly confState: ConfState } | ({ readonly ok: false } & ChangeRefusal)
 
 export interface ChangeRefusal {
   readonly reason: string

@@ -224,7 +224,7 @@ class Interaction {
       if (this.cluster.cuts.has(`${from}>${to}`)) return isNamed(from) || isNamed(to)
       return isNamed(from) && isNamed(to)
     }
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       isBusy = false
       for (const member of members) {
         while (this.cluster.process(member)) isBusy = true

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { assert } from '../lib/platform/assert.ts'
 import { runs } from '../lib/platform/testing/runs.ts'
@@ -112,7 +112,7 @@ void t.test(
       let term = 1
       return steps.map((step) => (term += step))
     })
-    fc.assert(
+    await fc.assert(
       fc.property(terms, terms, fc.nat({ max: 8 }), fc.nat({ max: 8 }), (mine, theirs, from, count) => {
         const subject = log(mine)
         const start = Math.min(from, theirs.length)
@@ -177,7 +177,7 @@ void t.test('a log that evicts applied entries behaves like one that keeps them 
     ),
     by: fc.nat({ max: 5 }),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 60 }), (steps) => {
       const small = logWithStorage(80)
       const whole = log([])

@@ -52,7 +52,7 @@ class Cluster {
 
   /** Runs until idle without advancing time. */
   settle(): this {
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       isBusy = false
       for (const member of this.raw.members.values()) {
         while (this.raw.process(member)) isBusy = true

@@ -91,8 +91,7 @@ export type ProposeResult =
 
 /** `timeout`: it is not known whether the command was appended. */
 export type ForwardResult =
-  | ProposeResult
-  | { readonly accepted: false; readonly reason: 'timeout'; readonly leaderId: undefined }
+  ProposeResult | { readonly accepted: false; readonly reason: 'timeout'; readonly leaderId: undefined }
 
 export type ChangeResult =
   /** Appended at this position. The change takes effect when it is applied. */

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { labelSelectorFrom } from '../lib/api/meta/selector.ts'
 import { runs } from '../lib/platform/testing/runs.ts'
@@ -257,7 +257,7 @@ const sevenRefusals: BindResult[] = ['ok', 'ok', 'ok', ...Array<BindResult>(7).f
 void t.test(
   'under any failures, no node is overcommitted, no pod is bound twice, and every pod that fits is bound',
   async (t) => {
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(podPlan, { minLength: 1, maxLength: 25 }),
       bindResults,
       fc.integer({ min: 0, max: 300 }),

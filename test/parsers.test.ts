@@ -185,7 +185,7 @@ for (const [name, [sample, parse, ...refusals]] of Object.entries(parsers)) {
       parse: (bytes: Buffer) => parse(bytes.toString('latin1')),
       isRefusal: (error: unknown) => refusals.some((refusal) => error instanceof refusal),
     }
-    checkDamagedInput({ ...subject, runs: runs(150) })
+    await checkDamagedInput({ ...subject, runs: runs(150) })
     for (const sizeBytes of [10 * sample.length, 64 * 1024]) {
       const { cpuMs, piece } = slowestRepetition(subject, sizeBytes)
       t.ok(

@@ -15,7 +15,6 @@ import { versionOf } from '../bin/outdated-build.js'
 import { bundle } from './bundle.mjs'
 import { writeDeclarations } from './declarations.mjs'
 import { writeDescriptions } from './descriptions.mjs'
-import { readRewritten } from './object-spread.mjs'
 import { writePlayground } from './playground.mjs'
 import { reportPageModule, reportPagePath } from './report-page.mjs'
 
@@ -78,9 +77,9 @@ async function compile(root, path, { compilerOptions }) {
   mkdirSync(dirname(target), { recursive: true })
   if (path.endsWith('.pl')) return writeFileSync(target, `export default ${JSON.stringify(readFileSync(source, 'utf8'))}\n`)
   if (!path.endsWith('.ts')) return cpSync(source, target)
-  const { code, map } = await transform(readRewritten(source), {
+  const { code, map } = await transform(readFileSync(source, 'utf8'), {
     loader: 'ts',
-    target: 'node20',
+    target: 'node26',
     tsconfigRaw: { compilerOptions },
     sourcefile: relative(dirname(target), source),
     sourcemap: true,

@@ -8,7 +8,6 @@ import { decode, encode } from '@jridgewell/sourcemap-codec'
 import { build } from 'esbuild'
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { readRewritten } from './object-spread.mjs'
 import { reportPagePlugin } from './report-page.mjs'
 
 /** Not bundled, because they load native code. They are the `dependencies` in package.json. */
@@ -31,7 +30,7 @@ const sourcePlugin = {
   name: 'sources',
   setup({ onLoad }) {
     const lineBreaksOf = (comment) => comment.replace(/.+/g, '')
-    onLoad({ filter: /\.ts$/ }, ({ path }) => ({ contents: readRewritten(path).replace(memberComment, lineBreaksOf), loader: 'ts' }))
+    onLoad({ filter: /\.ts$/ }, ({ path }) => ({ contents: readFileSync(path, 'utf8').replace(memberComment, lineBreaksOf), loader: 'ts' }))
   },
 }
 
@@ -60,7 +59,7 @@ export async function bundle(root) {
     metafile: true,
     format: 'esm',
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     external,
     plugins: [sourcePlugin, reportPagePlugin(root)],
     banner: { js: banner },

@@ -8,9 +8,9 @@ const relativeImport = /(?<=(?:from |import\(|import )['"])\.[^'"]*(?=\.[jt]s['"
 
 export function writeDeclarations(root) {
   const compiler = join(root, 'node_modules', 'typescript7', 'bin', 'tsc')
-  const all = join(root, 'dist', ('declarations'))
-const shipped = join(root, 'dist', ('types'))
-const project = join(root, 'dist', ('declarations.json'))
+  const all = join(root, 'dist', 'declarations')
+  const shipped = join(root, 'dist', 'types')
+  const project = join(root, 'dist', 'declarations.json')
   const compilerOptions = { outDir: all, declaration: true, emitDeclarationOnly: true, noCheck: true, incremental: false, tsBuildInfoFile: null }
   const files = entryPoints.map((path) => join(root, path))
   writeFileSync(project, JSON.stringify({ extends: '../tsconfig.json', compilerOptions, files, include: [] }))

@@ -17,6 +17,7 @@ const compressed = [
   'if (a) b = 1; else if (b) { b = 2 }',
   'Object(error).message',
   "t.test('a', options, () => {})",
+  'fc.assert(property)',
   'stored.spec?.nodeName',
   'found?.spec?.nodeName',
   "stored.metadata.namespace ?? ''",
@@ -28,6 +29,7 @@ const compressed = [
 ]
 
 const plain = [
+  'await fc.assert(property)',
   'const [first, ...others] = [a, ...pods]',
   'const [one, two] = pods.map(String)',
   'if (a) { b = 1 } else if (b) { b = 2 } else { b = 3 }',

@@ -30,6 +30,7 @@ function adviceFor(node: ts.Node, checker: ts.TypeChecker): string | undefined {
   if (hasSharedTestOptions(node)) return "tap's --grep changes a test's options: pass a copy of them"
   if (ts.isIdentifier(node.expression) && node.expression.text === 'Object')
     return 'Object(value) switches off type checking: use messageOf, codeOf or propertiesOf'
+  if (isIgnoredProperty(node)) return 'a property runs asynchronously: await fc.assert'
   if (isFilteringFlatMap(node, checker)) return 'flatMap as a filter: use filter and map, or a loop'
   return undefined
 }
@@ -66,6 +67,11 @@ function hasSharedTestOptions(call: ts.CallExpression): boolean {
     body !== undefined &&
     ts.isIdentifier(options)
   )
+}
+
+/** `fc.assert(…)` as a statement. oxlint allows floating promises in tests, because `t.test` returns one. */
+function isIgnoredProperty(call: ts.CallExpression): boolean {
+  return ts.isExpressionStatement(call.parent) && receiverOf(call, 'assert')?.getText() === 'fc'
 }
 
 /** Whether the callback sometimes returns `[]`, and never returns more than one item. */

@@ -3,6 +3,7 @@ import { appendFileSync, cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, w
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t from 'tap'
+import '../lib/platform/testing/show-warnings.ts'
 
 t.test('the command and the library say when a source is newer than their build', async (t) => {
   const { versionOf } = await import(pathToFileURL('bin/outdated-build.js').href)

@@ -57,9 +57,8 @@ function fail(message) {
 }
 
 function checkNodeVersion() {
-  const [major, minor] = process.versions.node.split('.').map(Number)
-  if (major < 24 && !(major === 20 && minor >= 19) && !(major === 22 && minor >= 13)) {
-    fail(`Skedia needs Node 20.19+, 22.13+ or 24+, found ${process.versions.node}\n  fix    install a newer Node (https://nodejs.org) and run this again`)
+  if (Number.parseInt(process.versions.node) < 26) {
+    fail(`Skedia needs Node 26 or later, found ${process.versions.node}\n  fix    install a newer Node (https://nodejs.org) and run this again`)
   }
 }
 

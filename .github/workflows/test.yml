@@ -18,7 +18,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 24, cache: npm }
+        with: { node-version: 26, cache: npm }
       - run: npm run check
       - run: npm test
 
@@ -34,7 +34,7 @@ jobs:
       - uses: actions/checkout@v4
         with: { fetch-depth: 0 }
       - uses: actions/setup-node@v4
-        with: { node-version: 24, cache: npm }
+        with: { node-version: 26, cache: npm }
       - if: runner.os == 'macOS'
         run: brew install kubernetes-cli
       - run: CI=false npm test -- --only unit,sim,slow,e2e
@@ -49,7 +49,7 @@ jobs:
     timeout-minutes: ${{ matrix.suite == 'ci' && 90 || 360 }}
     # A skipped test fails this run, so it uses Debian 12, where every test is known to work.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --cgroupns=host
       # overlayfs cannot be stacked on the container's own.
       volumes: [/tmp, /var/tmp, /root, '/dev:/dev']
@@ -92,7 +92,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 24, cache: npm }
+        with: { node-version: 26, cache: npm }
       - uses: actions/setup-java@v4
         with: { distribution: temurin, java-version: 21 }
       - run: gh release download v1.7.4 --repo tlaplus/tlaplus --pattern tla2tools.jar --dir "$RUNNER_TEMP"

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { halvesOf, nftScripts } from './nft-script.ts'
@@ -114,28 +114,30 @@ function tableOf(services: typeof shape extends fc.Arbitrary<infer T> ? T : neve
   )
 }
 
-void t.test('incremental updates give the same table as a full sync, with no dangling references', (t) => {
-  const property = fc.property(fc.array(shape, { minLength: 1, maxLength: 6 }), (steps) => {
-    const kernel = new NftModel()
-    let previous: NftTable | undefined
-    for (const step of steps) {
-      const next = tableOf(step)
-      const { apply, cleanUp } = nftScripts(previous, next)
-      kernel.run(apply)
-      kernel.run(cleanUp)
-      previous = next
-      const fresh = new NftModel()
-      fresh.run(nftScripts(undefined, next).apply)
-      if (JSON.stringify(kernel.contents()) !== JSON.stringify(fresh.contents())) {
-        throw new Error(
-          `${JSON.stringify(kernel.contents())}\ninstead of\n${JSON.stringify(fresh.contents())}`,
-        )
+void t.test(
+  'incremental updates give the same table as a full sync, with no dangling references',
+  async (t) => {
+    const property = fc.property(fc.array(shape, { minLength: 1, maxLength: 6 }), (steps) => {
+      const kernel = new NftModel()
+      let previous: NftTable | undefined
+      for (const step of steps) {
+        const next = tableOf(step)
+        const { apply, cleanUp } = nftScripts(previous, next)
+        kernel.run(apply)
+        kernel.run(cleanUp)
+        previous = next
+        const fresh = new NftModel()
+        fresh.run(nftScripts(undefined, next).apply)
+        if (JSON.stringify(kernel.contents()) !== JSON.stringify(fresh.contents())) {
+          throw new Error(
+            `${JSON.stringify(kernel.contents())}\ninstead of\n${JSON.stringify(fresh.contents())}`,
+          )
+        }
       }
-    }
-  })
-  fc.assert(property, { numRuns: runs(300) })
-  t.end()
-})
+    })
+    await t.resolves(fc.assert(property, { numRuns: runs(300) }))
+  },
+)
 
 void t.test('nothing changed, nothing to do', (t) => {
   const table = tableOf([{ name: 'a', endpoints: [1], nodePort: 30001, isLocal: false, hasAffinity: true }])

@@ -8,7 +8,6 @@ import { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { createFakeKernelRules, type FakeKernelRules } from './kernel-rules.fixture.ts'
 import { type Proxy, type ProxyConfig, startProxy } from './proxy.ts'
 import { proxyTestService, proxyTestSlice } from './testing/objects.ts'
-import { deferred } from '../../lib/platform/async/deferred.ts'
 
 interface Setup {
   readonly world: TestWorld
@@ -188,7 +187,7 @@ void t.test('conntrack is scanned only if flows can be stale, and after the chan
   const scans = t.capture(kernel, 'listFlows', async () => [])
   await setEndpoints(5, 6, 7)
   t.equal(scans().length, 0)
-  const slow = deferred<void>()
+  const slow = Promise.withResolvers<void>()
   Object.assign(kernel, { nft: () => slow.promise })
   await setEndpoints(5, 6)
   await setEndpoints(5)
@@ -199,7 +198,7 @@ void t.test('conntrack is scanned only if flows can be stale, and after the chan
 
 void t.test('IPv6 rules do not wait for the IPv4 conntrack entries', async (t) => {
   const { world, kernel } = await setup(14n)
-  Object.assign(kernel, { listFlows: () => deferred<never>().promise })
+  Object.assign(kernel, { listFlows: () => Promise.withResolvers<never>().promise })
   const spec = { clusterIPs: ['10.96.0.10', 'fd00:96::10'] }
   world.api.set(services, proxyTestService({ name: 'dns', protocol: 'UDP', spec }))
   await world.run(500)
@@ -252,7 +251,7 @@ void t.test('both probes fail once a change has waited for a minute, also while 
   const { world, kernel, proxy } = await setup(7n)
   t.equal(proxy.probe('/livez').status, 200)
   await world.until(() => proxy.health().isHealthy, 'the first sync')
-  const hung = deferred<void>()
+  const hung = Promise.withResolvers<void>()
   Object.assign(kernel, { nft: () => hung.promise })
   world.api.set(services, proxyTestService({ name: 'web' }))
   await world.run(59_000)

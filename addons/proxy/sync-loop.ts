@@ -3,7 +3,6 @@
  * changes there are, the call also verifies the kernel's state. Failures are retried with backoff.
  */
 import { type Clock, sleep, pollingClock } from '../../lib/platform/clock.ts'
-import { deferred } from '../../lib/platform/async/deferred.ts'
 import { backoffMs } from '../../lib/platform/timeouts/liveness.ts'
 import { messageOf } from '../../lib/platform/assert.ts'
 
@@ -78,7 +77,7 @@ export class SyncLoop {
   async restoreUntil(synced: Promise<unknown>, restore: () => Promise<void>): Promise<void> {
     const { clock, maxIntervalMs, onFailure } = this.#options
     for (let waitMs = firstRestoreMs; ; waitMs = maxIntervalMs) {
-      const due = deferred<'due'>()
+      const due = Promise.withResolvers<'due'>()
       const timer = pollingClock(clock).setTimer(waitMs, () => due.resolve('due'))
       if ((await Promise.race([synced, due.promise]).finally(() => timer.cancel())) !== 'due') return
       await restore().catch((error: unknown) => onFailure(error, 1, maxIntervalMs))

@@ -6,7 +6,6 @@
 import type { TermId } from '../../lib/api/coordination/leader-term.ts'
 import type { CostListener, Kind, KubeObject, Resource } from '../../lib/api/kind.ts'
 import type { JsonObject } from '../../lib/api/meta/json.ts'
-import { extend } from '../../lib/platform/collections/extend.ts'
 import type { User } from '../authn/user.ts'
 import type { Parents } from '../storage/parents.ts'
 
@@ -106,7 +105,7 @@ export function admissionChain(plugins: readonly AdmissionPlugin[], timer?: Plug
   return {
     async mutate(attributes) {
       const rounds = new MutationRounds()
-      const object = await round(extend(attributes, { rounds }))
+      const object = await round({ ...attributes, rounds })
       return rounds.isAnotherRequested ? await round({ ...attributes, object, rounds }) : object
     },
     async validate(attributes) {

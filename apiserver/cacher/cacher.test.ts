@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { encode, jsonMediaType, protobufMediaType } from '../../lib/api/meta/codec.ts'
 import { silentLog } from '../../lib/platform/log.ts'
@@ -87,7 +87,7 @@ void t.test(
   async () => {
     const op = fc.record({ name: fc.constantFrom('a', 'b', 'c', 'd'), remove: fc.boolean() })
     await fc.assert(
-      fc.asyncProperty(fc.array(op, { maxLength: 40 }), fc.nat(40), fc.nat(40), async (ops, at, resume) => {
+      fc.property(fc.array(op, { maxLength: 40 }), fc.nat(40), fc.nat(40), async (ops, at, resume) => {
         const store = new MemoryStore()
         for (const { name } of ops.slice(0, at)) store.put(`${prefix}default/${name}`, pod(name, 'red'))
         const { cacher, settle, stop } = await running(store)
@@ -121,7 +121,7 @@ void t.test('lists match the model at the cache revision, in key order', async (
     remove: fc.boolean(),
   })
   await fc.assert(
-    fc.asyncProperty(fc.array(op, { maxLength: 30 }), async (ops) => {
+    fc.property(fc.array(op, { maxLength: 30 }), async (ops) => {
       const store = new MemoryStore()
       const { cacher, settle, stop } = await running(store)
       const model = new Map<string, number>()

@@ -7,7 +7,6 @@
 import { schemaRevisionOf } from '../../lib/api/apiextensions/custom-kind.ts'
 import type { Kind } from '../../lib/api/kind.ts'
 import { ApiError, pageNotFound } from '../../lib/api/meta/status.ts'
-import { extend } from '../../lib/platform/collections/extend.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import type { Parts } from '../parts.ts'
 import type { RequestExchange, RouteHandler } from '../pipeline/exchange.ts'
@@ -40,7 +39,7 @@ export async function withCurrentSchema(
   const warningCount = warnings.length
   for (let isConfirmed = false; ; isConfirmed = true) {
     try {
-      const rewound = extend(exchange, { http: { ...http, body: sourceOf(body) } })
+      const rewound = { ...exchange, http: { ...http, body: sourceOf(body) } }
       return await attempt(parts, rewound, route, isConfirmed)
     } catch (error) {
       if (!(error instanceof SchemaOutdated)) throw error
@@ -67,7 +66,7 @@ async function attempt(
   const isOutdated: RequestExchange['isOutdated'] = async (objects) =>
     (!isConfirmed || info.verb === 'watch') && (await hasNewerSchema(parts, kind, objects, signal))
   try {
-    return await route(extend(exchange, { parents, isOutdated }))
+    return await route({ ...exchange, parents, isOutdated })
   } catch (error) {
     if (error instanceof ApiError && schemaErrorCodes.includes(error.code)) await parents.confirm()
     throw error

@@ -5,7 +5,6 @@ import {
   parseFencedPath,
   type TermId,
 } from '../../lib/api/coordination/leader-term.ts'
-import { extend } from '../../lib/platform/collections/extend.ts'
 import type { HttpHandler, HttpRequest, HttpResponse } from '../../lib/platform/network.ts'
 import type { TermGuard } from './term-guard.ts'
 
@@ -19,7 +18,7 @@ export function withFencedPaths(handler: HttpHandler, canAllFence: () => boolean
     const response = await handler.request(http)
     return {
       ...response,
-      headers: extend(response.headers, { [fencingHeader]: canAllFence() ? 'all' : 'self' }),
+      headers: { ...response.headers, [fencingHeader]: canAllFence() ? 'all' : 'self' },
     }
   }
   return {
@@ -27,7 +26,7 @@ export function withFencedPaths(handler: HttpHandler, canAllFence: () => boolean
     request: (http) => {
       const fenced = parseFencedPath(http.url)
       if (!fenced) return http.url.startsWith(leasesPrefix) ? respond(http) : handler.request(http)
-      const headers = extend(http.headers, { [termHeader]: fencedPath(fenced.term, '/') })
+      const headers = { ...http.headers, [termHeader]: fencedPath(fenced.term, '/') }
       return respond({ ...http, url: fenced.path, headers })
     },
   }

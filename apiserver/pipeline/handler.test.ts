@@ -1,5 +1,4 @@
 import t from 'tap'
-import { deferred } from '../../lib/platform/async/deferred.ts'
 import { createNodeMetrics } from '../../lib/platform/node/metrics.ts'
 import type { ByteSource, HttpRequest, HttpResponse } from '../../lib/platform/network.ts'
 import { seededRandom } from '../../lib/platform/random.ts'
@@ -163,7 +162,7 @@ void t.test('warnings are limited to 4,096 characters in total, and encoded as v
 })
 
 void t.test('large bodies in flight are bounded, and do not block small requests', async (t) => {
-  const gate = deferred()
+  const gate = Promise.withResolvers<void>()
   const { world, send } = setUp({ route: () => gate.promise.then(() => ({ status: 200, headers: {} })) })
   const large = new Uint8Array(2 * 1024 * 1024)
   const post = (body: Uint8Array) => send('POST', '/api/v1/namespaces/x/configmaps', sourceOf(body))

@@ -5,7 +5,6 @@
  * Source: k8s.io/apiserver/pkg/endpoints/metrics/metrics.go.
  */
 import type { Clock } from '../../lib/platform/clock.ts'
-import { extend } from '../../lib/platform/collections/extend.ts'
 import type { MetricLabels, Metrics } from '../../lib/platform/metrics.ts'
 import type { HttpRequest, HttpResponse, HttpUpgrade } from '../../lib/platform/network.ts'
 import { isLongRunning } from './long-running.ts'
@@ -138,10 +137,10 @@ export class RequestMetrics {
     const [agent = ''] = (headers['user-agent'] ?? '').split('/')
     const code = String(response.status)
     const client = systemClients.has(agent) ? agent : ''
-    this.#requests.add(1, extend(labels, { dry_run: dryRun, code, system_client: client }))
+    this.#requests.add(1, { ...labels, dry_run: dryRun, code, system_client: client })
     if (terminations.has(response.status)) this.#terminations.add(1, { ...labels, code })
     if (seconds === undefined) return
-    this.#seconds.observe(seconds, extend(labels, { dry_run: dryRun }))
+    this.#seconds.observe(seconds, { ...labels, dry_run: dryRun })
     this.#sliSeconds.observe(seconds, labels)
     const size = sizeOf(response)
     if (size !== undefined && (labels.verb === 'GET' || labels.verb === 'LIST'))

@@ -58,7 +58,7 @@ export class StreamMetrics {
       : endOfLine
     // A chunk holds whole events.
     const onChunk = (chunk: Uint8Array): void => {
-      for (let start = 0; start < chunk.length; ) {
+      for (let start = 0; start < chunk.length;) {
         const end = endOfEvent(chunk, start)
         this.#events.add(1, streams.eventLabels)
         this.#sizes.observe(end - start, streams.eventLabels)

@@ -1,5 +1,4 @@
 import t from 'tap'
-import { deferred } from '../../lib/platform/async/deferred.ts'
 import { ServerWorld } from '../server.fixture.ts'
 
 const collection = '/api/v1/namespaces/default/configmaps'
@@ -7,7 +6,7 @@ const collection = '/api/v1/namespaces/default/configmaps'
 void t.test('the deletion of a collection stops when its request has timed out', async (t) => {
   const world = await new ServerWorld(9n).start()
   for (const name of ['a', 'b']) await world.call('POST', collection, { metadata: { name } })
-  const held = deferred<void>()
+  const held = Promise.withResolvers<void>()
   const txn = world.store.txn.bind(world.store)
   world.store.txn = (...args) => held.promise.then(() => txn(...args))
   t.equal((await world.call('DELETE', `${collection}?timeout=1s`)).status, 504)

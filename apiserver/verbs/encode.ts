@@ -3,7 +3,6 @@ import { encode as encodeMedia } from '../../lib/api/meta/codec.ts'
 import type { Kind, KubeObject } from '../../lib/api/kind.ts'
 import { stringifyJson } from '../../lib/api/meta/json-text.ts'
 import { notAcceptable } from '../../lib/api/meta/status.ts'
-import { extend } from '../../lib/platform/collections/extend.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import { concatBytes } from '../../lib/platform/async/read-all.ts'
 import type { Representation } from '../pipeline/negotiation.ts'
@@ -33,7 +32,7 @@ export function objectResponse(
   const { representation, kind } = context
   if (representation.as === 'none' && representation.mediaType === 'application/json') {
     const body = concatBytes([...jsonFromStorage(kind, stored), newline])
-    return { status, headers: extend(headers, { 'content-type': 'application/json' }), body }
+    return { status, headers: { ...headers, 'content-type': 'application/json' }, body }
   }
   return valueResponse(context, status, fromStorage(kind, stored), headers)
 }

@@ -30,7 +30,7 @@ void t.test('protobuf and JSON watchers each receive an event in their own encod
   }
   t.match(await readWatchEvents(world, text, 1), [added])
   const events: object[] = []
-  for (let rest = Buffer.from(await world.settle(readBody(binary))); rest.length > 0; ) {
+  for (let rest = Buffer.from(await world.settle(readBody(binary))); rest.length > 0;) {
     const end = 4 + rest.readUInt32BE()
     const { type, object } = decodeSparseMessage(watchEvent, rest.subarray(4, end))
     events.push({ type, object: parseObject(trusted(fieldOf(object, 'raw'))) })

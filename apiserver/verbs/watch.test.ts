@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { type Body, readWatchEvents, ServerWorld } from '../server.fixture.ts'
@@ -52,7 +52,7 @@ void t.test(
   'a client that resumes on different replicas receives every event once and in order',
   async (t) => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { minLength: 1, maxLength: 14 }),
         fc.array(fc.record({ server: fc.constantFrom('a1', 'a2'), take: fc.integer({ min: 1, max: 4 }) }), {
           minLength: 1,
@@ -90,7 +90,7 @@ void t.test(
 
 void t.test('replaying a filtered watch yields the same state as a filtered list', async (t) => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 14 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 1, maxLength: 14 }), async (steps) => {
       const world = await twoServers()
       const query = 'labelSelector=color%3Dred'
       const list = await world.call('GET', `${path}?${query}`)

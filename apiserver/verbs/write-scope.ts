@@ -2,7 +2,6 @@
 import { decode } from '../../lib/api/meta/codec.ts'
 import { badRequest, forbidden } from '../../lib/api/meta/status.ts'
 import type { KubeObject } from '../../lib/api/kind.ts'
-import { extend } from '../../lib/platform/collections/extend.ts'
 import type { HttpResponse } from '../../lib/platform/network.ts'
 import { forbiddenText } from '../authz/authorizer.ts'
 import { requestTermOf } from '../leadership/fenced-requests.ts'
@@ -61,7 +60,7 @@ export function decodeBody(
 ): KubeObject {
   if (bytes.length === 0) throw badRequest(`the request has no body: send a ${kind.kind}`)
   const contentType = http.headers['content-type'] ?? ''
-  const decoded = decode(bytes, contentType, extend(bodyKind(kind), { previous }), options.fieldValidation)
+  const decoded = decode(bytes, contentType, { ...bodyKind(kind), previous }, options.fieldValidation)
   warnings.push(...decoded.warnings)
   lap?.('decoding')
   return decoded.object

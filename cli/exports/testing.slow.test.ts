@@ -1,7 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
+import { checkProperty } from '../../lib/faults/run-arbitrary.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
 import { createNodeFiles } from '../../lib/platform/node/files.ts'
 import { warningsOf } from '../../lib/platform/testing/warnings.ts'
@@ -70,9 +71,9 @@ t.test('unknown options and faults that hit nothing give warnings, and the run s
 })
 
 t.test('a generated fault that misses by chance is recorded without a warning', async (t) => {
-  const [schedule = []] = fc.sample(
+  const [schedule = []] = await fc.sample(
     faults({ from: [{ kind: 'kill', target: 'scheduler', atMs: 0, durationMs: 1 }] }),
-    1,
+    { numRuns: 1 },
   )
   t.same(await warningsOf(async () => t.match((await simulate(schedule)).misses, [{ isMistake: false }])), [])
 })
@@ -89,10 +90,10 @@ t.test('a failed assertion in a task fails the property', async (t) => {
     const { count } = await store.range({ key: Uint8Array.of(1) })
     if (count === 0) throw new Error('nobody wrote my key')
   }
-  const property = fc.asyncProperty(faults({ countMax: 2 }), async (schedule) =>
+  const property = fc.property(faults({ countMax: 2 }), async (schedule) =>
     linearizable(await simulate(schedule, { task })),
   )
-  const { counterexample, errorInstance } = await fc.check(property, { seed: 1 })
+  const { counterexample, errorInstance } = await checkProperty(property, { seed: 1 })
   t.same(counterexample, [[]], 'it shrinks to no fault at all')
   t.match(errorInstance, { message: /nobody wrote my key/ })
 })
@@ -101,7 +102,10 @@ t.test('a given schedule is generated unchanged, and shrinks', async (t) => {
   const kill = (atMs: number) => ({ kind: 'kill', target: 'leader', atMs, durationMs: 50 }) as const
   const from = [kill(1), kill(2), kill(3)]
   const property = fc.property(faults({ from }), (schedule) => schedule.every(({ atMs }) => atMs !== 2))
-  t.same([fc.sample(faults({ from }), 1), fc.check(property).counterexample], [[from], [[kill(2)]]])
+  t.same(
+    [await fc.sample(faults({ from }), { numRuns: 1 }), (await checkProperty(property)).counterexample],
+    [[from], [[kill(2)]]],
+  )
 })
 
 t.test('a user-supplied register history is checked', async (t) => {
@@ -171,14 +175,14 @@ t.test("a misspelt or contradictory field is refused, and a user's own is not", 
 
 t.test('an undecided history is discarded with a warning, or fails the property', async (t) => {
   const history = [{ type: 'write', value: 1, callMs: 0, returnMs: 1 }] as const
-  const hasFailed = (options: LinearizableOptions): boolean => {
+  const hasFailed = async (options: LinearizableOptions): Promise<boolean> => {
     const property = fc.property(fc.constant(1000), (stepsMax: number) =>
       linearizable(history, { ...options, stepsMax }),
     )
-    return fc.check(property, { examples: [trusted([1])], numRuns: 2 }).failed
+    return (await checkProperty(property, { examples: [trusted([1])], numRuns: 2 })).failed
   }
-  t.match(await warningsOf(async () => t.notOk(hasFailed({}))), [/onInconclusive.*stepsMax/s])
-  t.ok(hasFailed({ onInconclusive: 'fail' }))
+  t.match(await warningsOf(async () => t.notOk(await hasFailed({}))), [/onInconclusive.*stepsMax/s])
+  t.ok(await hasFailed({ onInconclusive: 'fail' }))
   t.throws(() => linearizable(history, undefined, { stepsMax: 1 }), /inconclusive/)
   t.throws(
     () => linearizable(history, { onInconclusive: trusted<'fail'>('throw') }),

@@ -3,9 +3,9 @@
  * `docs/guides/checking.md`.
  *
  *     const holds = async (schedule) => linearizable(await simulate(schedule), { onInconclusive: 'fail' })
- *     await fc.assert(fc.asyncProperty(faults(), holds))
+ *     await fc.assert(fc.property(faults(), holds))
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { trusted } from '../../lib/api/meta/json.ts'
 import { UnsupportedFault } from '../../lib/faults/target.ts'
 import { sleep } from '../../lib/platform/clock.ts'

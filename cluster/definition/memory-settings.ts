@@ -1,8 +1,7 @@
 /**
  * All V8 and glibc malloc settings, each with its reason. A process started by hand gets the `alone` values
  * from the top of `bin/skedia.js`, which a test compares with this table. A cluster's processes get the
- * `supervised` values, which trade speed for memory, except where `componentV8Flags` overrides them. Node 20
- * to 26 support all the flags.
+ * `supervised` values, which trade speed for memory, except where `componentV8Flags` overrides them.
  */
 export type StartedAs = 'alone' | 'supervised'
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { messageOf } from '../../lib/platform/assert.ts'
 import { configMap } from './cluster.conformance.ts'
@@ -22,7 +22,7 @@ t.test(
         .map(({ name }) => name)
     const write = (name: string) =>
       cluster.waitFor('a write', () => cluster.apply(configMap(name)).then(() => true), { timeoutMs: 15_000 })
-    const rounds = fc.sample(fc.array(call, { minLength: 2, maxLength: 6 }), { seed: 1, numRuns: 12 })
+    const rounds = await fc.sample(fc.array(call, { minLength: 2, maxLength: 6 }), { seed: 1, numRuns: 12 })
     for (const [round, calls] of rounds.entries()) {
       for (const [action, target] of calls)
         await cluster.faults[action](target).then(

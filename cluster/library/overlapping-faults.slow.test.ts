@@ -1,5 +1,5 @@
 import { deepStrictEqual } from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { type Cluster, resources, startCluster } from '../../cli/exports/index.ts'
 import { targetedSchedules } from '../../lib/faults/arbitraries.ts'
@@ -21,7 +21,7 @@ t.test('overlapping faults each last as long as reported, and leave nothing', { 
     faults.map((one) => ({ ...one, atMs: onGrid(one.atMs), durationMs: onGrid(one.durationMs) })),
   )
   await fc.assert(
-    fc.asyncProperty(schedules, (schedule) => checkOverlaps(cluster, schedule)),
+    fc.property(schedules, (schedule) => checkOverlaps(cluster, schedule)),
     { numRuns: 20 },
   )
   await cluster.faults.kill('m2')

@@ -2,7 +2,6 @@
  * Keeps the ports of a powered-off process silent, like those of a real machine that has lost power.
  * Otherwise the host's kernel would close the process's connections, and refuse new ones.
  */
-import { deferred } from '../../lib/platform/async/deferred.ts'
 import { withDeadline } from '../../lib/platform/clock.ts'
 import { deadlinesMs } from '../../lib/platform/timeouts/liveness.ts'
 import { untilAborted } from '../../lib/platform/async/signals.ts'
@@ -23,7 +22,7 @@ export async function holdSockets(
   bequeath: (port: number) => Promise<boolean>,
 ): Promise<Component | undefined> {
   if (processes.bequeathSockets === undefined) return undefined
-  const connected = deferred<ByteConnection>()
+  const connected = Promise.withResolvers<ByteConnection>()
   const address = { host: '127.0.0.1', port: 0 }
   const listener = await network.listenBytes({ address, onConnection: connected.resolve })
   if (!(await bequeath(listener.address.port))) return listener.close().then(() => undefined)

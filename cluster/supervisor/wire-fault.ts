@@ -8,8 +8,7 @@ import type { FaultChange } from '../../lib/faults/active/active-faults.ts'
 type Partition = Extract<ActiveFault, { kind: 'partition' }>
 
 export type WireFault =
-  | Exclude<ActiveFault, Partition>
-  | (Omit<Partition, 'kind'> & { readonly kind: 'split' })
+  Exclude<ActiveFault, Partition> | (Omit<Partition, 'kind'> & { readonly kind: 'split' })
 
 export type WireChange = Omit<FaultChange, 'fault'> & { readonly fault: WireFault }
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { findCondition } from '../../lib/api/meta/conditions.ts'
 import { formatApiTime } from '../../lib/api/meta/time.ts'
@@ -201,7 +201,7 @@ t.test('policies limit the change per period, including earlier changes in that 
   t.end()
 })
 
-t.test('the scale stays within bounds and never moves away from the recommendation', (t) => {
+t.test('the scale stays within bounds and never moves away from the recommendation', async (t) => {
   const size = fc.integer({ min: 1, max: 60 })
   const policy = fc.record({
     type: fc.constantFrom('Pods', 'Percent'),
@@ -214,29 +214,30 @@ t.test('the scale stays within bounds and never moves away from the recommendati
     policies: fc.array(policy, { minLength: 1, maxLength: 3 }),
   })
   const behaviors = fc.option(fc.record({ scaleUp: rules, scaleDown: rules }), { nil: undefined })
-  fc.assert(
-    fc.property(fc.array(size, { minLength: 1, maxLength: 30 }), behaviors, (recommendations, behavior) => {
-      let current = 10
-      let history = emptyHistory
-      for (const [index, proposedReplicas] of recommendations.entries()) {
-        const at = nowMs + index * 15_000
-        const bounds = { behavior, nowMs: at, minReplicas: 2, maxReplicas: 40 }
-        const found = decideReplicas(request(proposedReplicas, current, bounds), history)
-        if (found.replicas < 2 || found.replicas > 40) throw new Error(`out of bounds: ${found.replicas}`)
-        const isUp = found.replicas > current
-        if (
-          isUp &&
-          proposedReplicas <= current &&
-          !history.recommendations.some(({ replicas }) => replicas > current)
-        )
-          throw new Error('scaled up without a recommendation')
-        history = withScaleEvent(found.history, { from: current, to: found.replicas, nowMs: at }, behavior)
-        current = found.replicas
-      }
-    }),
-    { numRuns: runs(200) },
+  await t.resolves(
+    fc.assert(
+      fc.property(fc.array(size, { minLength: 1, maxLength: 30 }), behaviors, (recommendations, behavior) => {
+        let current = 10
+        let history = emptyHistory
+        for (const [index, proposedReplicas] of recommendations.entries()) {
+          const at = nowMs + index * 15_000
+          const bounds = { behavior, nowMs: at, minReplicas: 2, maxReplicas: 40 }
+          const found = decideReplicas(request(proposedReplicas, current, bounds), history)
+          if (found.replicas < 2 || found.replicas > 40) throw new Error(`out of bounds: ${found.replicas}`)
+          const isUp = found.replicas > current
+          if (
+            isUp &&
+            proposedReplicas <= current &&
+            !history.recommendations.some(({ replicas }) => replicas > current)
+          )
+            throw new Error('scaled up without a recommendation')
+          history = withScaleEvent(found.history, { from: current, to: found.replicas, nowMs: at }, behavior)
+          current = found.replicas
+        }
+      }),
+      { numRuns: runs(200) },
+    ),
   )
-  t.end()
 })
 
 t.test('within the tolerance, the surge of a rollout does not become the new size', (t) => {

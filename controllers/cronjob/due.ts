@@ -67,7 +67,7 @@ export function dueRun(
 function lastTimeMs(next: (afterMs: number) => number | undefined, firstMs: number, nowMs: number): number {
   let foundMs = firstMs
   // Invariant: no scheduled time lies in (`limitMs`, `nowMs`]. Scheduled times are at least a minute apart.
-  for (let limitMs = nowMs; limitMs - foundMs >= 60_000; ) {
+  for (let limitMs = nowMs; limitMs - foundMs >= 60_000;) {
     const middleMs = Math.floor((foundMs + limitMs) / 2)
     const laterMs = next(middleMs)
     if (laterMs !== undefined && laterMs <= nowMs) foundMs = laterMs

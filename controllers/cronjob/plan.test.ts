@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { cronJobs } from '../../lib/api/batch/cron-job.ts'
 import { nextCronTime, parseCron } from '../../lib/api/batch/cron-schedule.ts'
@@ -144,41 +144,47 @@ t.test('an invalid schedule or time zone is reported in an event', (t) => {
   t.end()
 })
 
-t.test('whenever syncs happen, each scheduled time runs at most once, and the latest always runs', (t) => {
-  const schedules = ['* * * * *', '*/7 * * * *', '@every 90s', '0 3 * * 1-5']
-  const steps = fc.array(fc.integer({ min: 1, max: 400_000 }), { minLength: 1, maxLength: 40 })
-  fc.assert(
-    fc.property(fc.constantFrom(...schedules), steps, (schedule, delays) => {
-      const made = new Set<number>()
-      let cronJob = cronJobOf({ schedule })
-      let nowMs = 0
-      for (const delayMs of delays) {
-        nowMs += delayMs
-        const { run, requeueAfterMs } = plan(cronJob, nowMs)
-        if (requeueAfterMs === undefined || requeueAfterMs <= 0) throw new Error('no requeue')
-        if (!run) continue
-        if (made.has(run.scheduledMs) || run.scheduledMs > epochMs + nowMs) throw new Error('twice, or early')
-        made.add(run.scheduledMs)
-        cronJob = cronJobOf({ schedule }, { lastScheduleTime: formatApiTime(run.scheduledMs) })
-        if (plan(cronJob, nowMs).run) throw new Error('one more run was due')
-      }
-    }),
-    { numRuns: runs(100) },
-  )
-  t.end()
-})
+t.test(
+  'whenever syncs happen, each scheduled time runs at most once, and the latest always runs',
+  async (t) => {
+    const schedules = ['* * * * *', '*/7 * * * *', '@every 90s', '0 3 * * 1-5']
+    const steps = fc.array(fc.integer({ min: 1, max: 400_000 }), { minLength: 1, maxLength: 40 })
+    await t.resolves(
+      fc.assert(
+        fc.property(fc.constantFrom(...schedules), steps, (schedule, delays) => {
+          const made = new Set<number>()
+          let cronJob = cronJobOf({ schedule })
+          let nowMs = 0
+          for (const delayMs of delays) {
+            nowMs += delayMs
+            const { run, requeueAfterMs } = plan(cronJob, nowMs)
+            if (requeueAfterMs === undefined || requeueAfterMs <= 0) throw new Error('no requeue')
+            if (!run) continue
+            if (made.has(run.scheduledMs) || run.scheduledMs > epochMs + nowMs)
+              throw new Error('twice, or early')
+            made.add(run.scheduledMs)
+            cronJob = cronJobOf({ schedule }, { lastScheduleTime: formatApiTime(run.scheduledMs) })
+            if (plan(cronJob, nowMs).run) throw new Error('one more run was due')
+          }
+        }),
+        { numRuns: runs(100) },
+      ),
+    )
+  },
+)
 
-t.test('the due run of any schedule is its last time, however long the pause', (t) => {
+t.test('the due run of any schedule is its last time, however long the pause', async (t) => {
   const schedules = ['0 9 * * 1-5', '*/30 9-17 * * *', '0,1 0 1 * *', '* 3 * 2 *', '5 4 * * 0']
-  fc.assert(
-    fc.property(fc.constantFrom(...schedules), fc.nat(200_000), (schedule, minutes) => {
-      const next = (afterMs: number) => nextCronTime(parseCron(schedule), afterMs) ?? Infinity
-      const nowMs = epochMs + minutes * minuteMs
-      const dueMs = plan(cronJobOf({ schedule }), minutes * minuteMs).run?.scheduledMs
-      if (dueMs === undefined) return next(epochMs) > nowMs
-      return dueMs <= nowMs && next(dueMs - 1) === dueMs && next(dueMs) > nowMs
-    }),
-    { numRuns: runs(100) },
+  await t.resolves(
+    fc.assert(
+      fc.property(fc.constantFrom(...schedules), fc.nat(200_000), (schedule, minutes) => {
+        const next = (afterMs: number) => nextCronTime(parseCron(schedule), afterMs) ?? Infinity
+        const nowMs = epochMs + minutes * minuteMs
+        const dueMs = plan(cronJobOf({ schedule }), minutes * minuteMs).run?.scheduledMs
+        if (dueMs === undefined) return next(epochMs) > nowMs
+        return dueMs <= nowMs && next(dueMs - 1) === dueMs && next(dueMs) > nowMs
+      }),
+      { numRuns: runs(100) },
+    ),
   )
-  t.end()
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { daemonSets } from '../../lib/api/apps/daemon-set.ts'
 import type { DaemonSet, Node, Pod, Unsaved } from '../../lib/api/persisted.ts'
@@ -143,8 +143,8 @@ t.test('a failed pod is replaced, and reported', (t) => {
   t.end()
 })
 
-t.test('a rollout reaches every node and never leaves more than maxUnavailable without a pod', (t) => {
-  fc.assert(
+t.test('a rollout reaches every node and never leaves more than maxUnavailable without a pod', async (t) => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 9 }),
       fc.oneof(fc.integer({ min: 1, max: 4 }), fc.constantFrom('20%', '50%', '100%')),
@@ -170,7 +170,6 @@ t.test('a rollout reaches every node and never leaves more than maxUnavailable w
     { numRuns: runs(100) },
   )
   t.pass('100 rollouts')
-  t.end()
 })
 
 t.test('with surge every node has a pod throughout the rollout', (t) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { findCondition } from '../../lib/api/meta/conditions.ts'
 import type { Deployment, DeploymentSpec } from '../../lib/api/types.ts'
@@ -133,8 +133,8 @@ function checkStep(
   }
 }
 
-t.test('no step goes beyond maxSurge or below maxUnavailable, and every rollout converges', (t) => {
-  fc.assert(
+t.test('no step goes beyond maxSurge or below maxUnavailable, and every rollout converges', async (t) => {
+  await fc.assert(
     fc.property(
       fc.record({ maxSurge: bound, maxUnavailable: bound, replicas: fc.integer({ min: 0, max: 12 }) }),
       fc.array(event, { maxLength: 40 }),
@@ -174,7 +174,6 @@ t.test('no step goes beyond maxSurge or below maxUnavailable, and every rollout 
     { numRuns: runs(400) },
   )
   t.pass('400 schedules')
-  t.end()
 })
 
 /** A deployment in the middle of a rollout: sets by image, each with a size and available pods. */
@@ -211,9 +210,9 @@ t.test('unavailable old pods are deleted first, unless new pods have exhausted m
   t.end()
 })
 
-t.test('proportional scaling totals exactly replicas plus surge, despite rounding', (t) => {
+t.test('proportional scaling totals exactly replicas plus surge, despite rounding', async (t) => {
   const size = fc.integer({ min: 1, max: 20 })
-  fc.assert(
+  await fc.assert(
     fc.property(size, size, size, fc.integer({ min: 0, max: 60 }), (a, b, c, replicas) => {
       const model = midway(1, { 'web:1': [a, 0], 'web:2': [b, 0], 'web:3': [c, 0] })
       model.makeSized(a + b + c)
@@ -228,14 +227,13 @@ t.test('proportional scaling totals exactly replicas plus surge, despite roundin
     { numRuns: runs(300) },
   )
   t.pass('300 scales')
-  t.end()
 })
 
-t.test('no write of proportional scaling exceeds maxSurge, whatever sizes the sets record', (t) => {
+t.test('no write of proportional scaling exceeds maxSurge, whatever sizes the sets record', async (t) => {
   const size = fc.integer({ min: 1, max: 8 })
   const triple = fc.tuple(size, size, size)
   let growths = 0
-  fc.assert(
+  await fc.assert(
     fc.property(triple, triple, size, ([a, b, c], recorded, replicas) => {
       const model = midway(replicas, { 'web:1': [a, 0], 'web:2': [b, 0], 'web:3': [c, 0] })
       // Without its revision, the new set needs a write before the scaling, as an adopted one does.
@@ -259,7 +257,6 @@ t.test('no write of proportional scaling exceeds maxSurge, whatever sizes the se
     { numRuns: runs(300) },
   )
   t.ok(growths > 0, 'some plans scale a set up')
-  t.end()
 })
 
 t.test('pods that a ReplicaSet is about to delete do not count as available', async (t) => {

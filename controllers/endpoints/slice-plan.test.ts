@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { EndpointSlice, Pod, Service, Unsaved } from '../../lib/api/persisted.ts'
 import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
@@ -122,9 +122,9 @@ t.test('two syncs from the same stale cache give a new slice the same name', (t)
   t.end()
 })
 
-t.test('slices contain exactly the pods, at most 100 each, and converge in one sync', (t) => {
+t.test('slices contain exactly the pods, at most 100 each, and converge in one sync', async (t) => {
   const step = fc.array(fc.integer({ min: 0, max: 420 }), { maxLength: 400 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 1, maxLength: 5 }), (steps) => {
       let slices: readonly EndpointSlice[] = []
       for (const indexes of steps) {
@@ -143,7 +143,6 @@ t.test('slices contain exactly the pods, at most 100 each, and converge in one s
     { numRuns: runs(60) },
   )
   t.pass('60 histories')
-  t.end()
 })
 
 t.test('adding or removing one pod takes one write', (t) => {

@@ -11,7 +11,6 @@ import type { Resource } from '../../lib/api/kind.ts'
 import { serviceUnavailable } from '../../lib/api/meta/status.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
 import { type ApiObject, coalesceReads, type SharedInformer } from '../../lib/client/index.ts'
-import { deferred } from '../../lib/platform/async/deferred.ts'
 import { untilAborted } from '../../lib/platform/async/signals.ts'
 import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { type Clock, pollingClock, sleep } from '../../lib/platform/clock.ts'
@@ -172,7 +171,7 @@ export class AllKinds {
   }
 
   async #succeeds(work: Promise<unknown>, withinMs: number): Promise<boolean> {
-    const { promise, resolve } = deferred<boolean>()
+    const { promise, resolve } = Promise.withResolvers<boolean>()
     const timer = this.#clock.setTimer(withinMs, () => resolve(false))
     work.then(
       () => resolve(true),
@@ -186,7 +185,7 @@ export class AllKinds {
 
   #beginOutage(awaited: Needed, sinceMs: number): void {
     if (this.#outages.has(awaited.name)) return
-    const { promise: ended, resolve } = deferred<number>()
+    const { promise: ended, resolve } = Promise.withResolvers<number>()
     const outage = { sinceMs, ended }
     this.#outages.set(awaited.name, outage)
     this.#tasks.run(`outage of ${awaited.name}`, async (signal) => {

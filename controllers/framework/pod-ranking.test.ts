@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { epochMs, testPod } from '../testing/objects.ts'
@@ -29,7 +29,7 @@ t.test('the least valuable pods are deleted first', (t) => {
   t.end()
 })
 
-t.test('the order is total: it does not depend on the order of arrival', (t) => {
+t.test('the order is total: it does not depend on the order of arrival', async (t) => {
   const pod = fc.record({
     phase: fc.constantFrom('Pending', 'Running', 'Unknown'),
     ready: fc.boolean(),
@@ -39,8 +39,8 @@ t.test('the order is total: it does not depend on the order of arrival', (t) => 
     readyAge: fc.integer({ min: 0, max: 100_000 }),
     restarts: fc.integer({ min: 0, max: 2 }),
   })
-  fc.assert(
-    fc.property(fc.array(pod, { maxLength: 12 }), fc.infiniteStream(fc.nat()), (facts, draws) => {
+  await fc.assert(
+    fc.property(fc.array(pod, { maxLength: 12 }), fc.iterator(fc.nat()), (facts, draws) => {
       const pods = facts.map((fact, index) =>
         testPod({
           ...fact,
@@ -58,5 +58,4 @@ t.test('the order is total: it does not depend on the order of arrival', (t) => 
     }),
     { numRuns: runs(300) },
   )
-  t.end()
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { deepEqual } from '../../lib/api/meta/json.ts'
 import { type ApiObject, Cache } from '../../lib/client/index.ts'
@@ -70,7 +70,7 @@ t.test('a change wakes a reader exactly if one of its reads would now have anoth
       return counter.wakeCount > 0 === !deepEqual(before, after)
     },
   )
-  t.doesNotThrow(() => fc.assert(property, { numRuns: runs(1000) }))
+  await t.resolves(fc.assert(property, { numRuns: runs(1000) }))
 })
 
 t.test('nothing wakes a reader that was cleared, or whose read asked for nothing', async (t) => {

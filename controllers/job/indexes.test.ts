@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { formatIndexes, parseIndexes } from './indexes.ts'
@@ -10,8 +10,8 @@ t.test('three in a row become a range, fewer do not', (t) => {
   t.end()
 })
 
-t.test('indexes round-trip, and invalid or out-of-range ones are dropped', (t) => {
-  fc.assert(
+t.test('indexes round-trip, and invalid or out-of-range ones are dropped', async (t) => {
+  await fc.assert(
     fc.property(fc.uniqueArray(fc.integer({ min: 0, max: 60 })), (list) => {
       const indexes = new Set(list)
       t.same(
@@ -22,5 +22,4 @@ t.test('indexes round-trip, and invalid or out-of-range ones are dropped', (t) =
     { numRuns: runs(100) },
   )
   t.same([...parseIndexes('0,2-9,x,-3', 4)], [0, 2, 3])
-  t.end()
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { jobs } from '../../lib/api/batch/job.ts'
 import { isConditionTrue } from '../../lib/api/meta/conditions.ts'
@@ -292,37 +292,39 @@ function runModel(options: { job: Job; outcomes: readonly boolean[]; stale: read
   return { job, counted, most }
 }
 
-t.test('however pods end, a Job finishes, never exceeds its parallelism, and counts each pod once', (t) => {
-  fc.assert(
-    fc.property(
-      fc.record({
-        completions: fc.integer({ min: 1, max: 8 }),
-        parallelism: fc.integer({ min: 1, max: 4 }),
-        backoffLimit: fc.integer({ min: 0, max: 5 }),
-        completionMode: fc.constantFrom('NonIndexed', 'Indexed'),
-        backoffLimitPerIndex: fc.constantFrom(undefined, undefined, 0, 2),
-        podReplacementPolicy: fc.constantFrom('Failed', 'TerminatingOrFailed'),
-      }),
-      fc.array(fc.boolean(), { minLength: 1, maxLength: 12 }),
-      fc.array(fc.boolean(), { minLength: 1, maxLength: 6 }).map((stale) => [...stale, false]),
-      ({ backoffLimitPerIndex, ...plain }, outcomes, stale) => {
-        const isPerIndex = plain.completionMode === 'Indexed' && backoffLimitPerIndex !== undefined
-        const spec = isPerIndex ? { ...plain, backoffLimit: 1000, backoffLimitPerIndex } : plain
-        const { job, counted, most } = runModel({ job: jobOf(spec), outcomes, stale })
-        const { succeeded = 0, failed = 0 } = job.status
-        if (!isFinished(job)) throw new Error(`not finished: ${JSON.stringify(job.status)}`)
-        if (most > spec.parallelism) throw new Error(`${most} ran at once`)
-        const isComplete = isConditionTrue(job.status.conditions, 'Complete')
-        if (isComplete && succeeded < spec.completions) throw new Error(`complete with ${succeeded}`)
-        if (isPerIndex && isComplete !== (job.status.failedIndexes === '')) throw new Error('lost indexes')
-        if (!isPerIndex && !isComplete && failed <= spec.backoffLimit)
-          throw new Error(`failed with ${failed}`)
-        if (succeeded > counted.succeeded)
-          throw new Error(`${succeeded} counted of ${counted.succeeded} that succeeded`)
-      },
-    ),
-    { numRuns: runs(300) },
-  )
-  t.pass('300 jobs')
-  t.end()
-})
+t.test(
+  'however pods end, a Job finishes, never exceeds its parallelism, and counts each pod once',
+  async (t) => {
+    await fc.assert(
+      fc.property(
+        fc.record({
+          completions: fc.integer({ min: 1, max: 8 }),
+          parallelism: fc.integer({ min: 1, max: 4 }),
+          backoffLimit: fc.integer({ min: 0, max: 5 }),
+          completionMode: fc.constantFrom('NonIndexed', 'Indexed'),
+          backoffLimitPerIndex: fc.constantFrom(undefined, undefined, 0, 2),
+          podReplacementPolicy: fc.constantFrom('Failed', 'TerminatingOrFailed'),
+        }),
+        fc.array(fc.boolean(), { minLength: 1, maxLength: 12 }),
+        fc.array(fc.boolean(), { minLength: 1, maxLength: 6 }).map((stale) => [...stale, false]),
+        ({ backoffLimitPerIndex, ...plain }, outcomes, stale) => {
+          const isPerIndex = plain.completionMode === 'Indexed' && backoffLimitPerIndex !== undefined
+          const spec = isPerIndex ? { ...plain, backoffLimit: 1000, backoffLimitPerIndex } : plain
+          const { job, counted, most } = runModel({ job: jobOf(spec), outcomes, stale })
+          const { succeeded = 0, failed = 0 } = job.status
+          if (!isFinished(job)) throw new Error(`not finished: ${JSON.stringify(job.status)}`)
+          if (most > spec.parallelism) throw new Error(`${most} ran at once`)
+          const isComplete = isConditionTrue(job.status.conditions, 'Complete')
+          if (isComplete && succeeded < spec.completions) throw new Error(`complete with ${succeeded}`)
+          if (isPerIndex && isComplete !== (job.status.failedIndexes === '')) throw new Error('lost indexes')
+          if (!isPerIndex && !isComplete && failed <= spec.backoffLimit)
+            throw new Error(`failed with ${failed}`)
+          if (succeeded > counted.succeeded)
+            throw new Error(`${succeeded} counted of ${counted.succeeded} that succeeded`)
+        },
+      ),
+      { numRuns: runs(300) },
+    )
+    t.pass('300 jobs')
+  },
+)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import type { ResourceQuota, Unsaved } from '../../lib/api/persisted.ts'
 import { persisted, persistedMeta } from '../../lib/api/testing/persisted-meta.ts'
@@ -175,7 +175,7 @@ class Model {
   }
 }
 
-t.test('the quota is never exceeded with any cache lag, and usage converges', (t) => {
+t.test('the quota is never exceeded with any cache lag, and usage converges', async (t) => {
   const actions = fc.constantFrom(
     'charge',
     'charge',
@@ -188,17 +188,18 @@ t.test('the quota is never exceeded with any cache lag, and usage converges', (t
     'sync',
     'wait',
   )
-  fc.assert(
-    fc.property(fc.array(actions, { maxLength: 200 }), (steps) => {
-      const model = new Model()
-      for (const step of steps) model.step(step)
-      while (model.inFlight.length > 0) model.step('write')
-      for (let round = 0; round < 3; round += 1) model.wait(settleMs)
-      if (model.used !== model.stored.size) throw new Error(`${model.used} for ${model.stored.size}`)
-    }),
-    { numRuns: runs(300) },
+  await t.resolves(
+    fc.assert(
+      fc.property(fc.array(actions, { maxLength: 200 }), (steps) => {
+        const model = new Model()
+        for (const step of steps) model.step(step)
+        while (model.inFlight.length > 0) model.step('write')
+        for (let round = 0; round < 3; round += 1) model.wait(settleMs)
+        if (model.used !== model.stored.size) throw new Error(`${model.used} for ${model.stored.size}`)
+      }),
+      { numRuns: runs(300) },
+    ),
   )
-  t.end()
 })
 
 t.test('a lost charge is written off although a write is in flight at every moment', (t) => {

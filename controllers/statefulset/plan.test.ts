@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { statefulSets } from '../../lib/api/apps/stateful-set.ts'
 import type { Pod, StatefulSet, Unsaved } from '../../lib/api/persisted.ts'
@@ -176,8 +176,8 @@ t.test('an update goes from the highest down to the partition', (t) => {
 
 t.test(
   'under any scaling and updates, names are unique, an update takes down one pod at most, and it converges',
-  (t) => {
-    fc.assert(
+  async (t) => {
+    await fc.assert(
       fc.property(
         fc.constantFrom('OrderedReady', 'Parallel'),
         fc.integer({ min: 0, max: 3 }),
@@ -217,7 +217,6 @@ t.test(
       { numRuns: runs(150) },
     )
     t.pass('150 histories')
-    t.end()
   },
 )
 

@@ -1,5 +1,5 @@
 // etcd keeps its writes under generated faults of its pods.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { startCluster } from 'skedia'
 import { deploy, describeRun, faults, noLostWrites } from 'skedia/testing'
 
@@ -21,7 +21,7 @@ const cluster = await startCluster({ machines: 3, runtime: 'runc', images: ['dat
 try {
   const app = await deploy(cluster, { manifests: [new URL('etcd.yaml', import.meta.url)], selector: 'app=etcd' })
   const schedules = faults({ targets: app.targets.pods, timeMs: 6000, countMax: 2 })
-  const property = fc.asyncProperty(schedules, async (schedule) => {
+  const property = fc.property(schedules, async (schedule) => {
     const run = await app.test(schedule, client)
     console.log(describeRun(run))
     return noLostWrites(run, { onInconclusive: 'fail' })

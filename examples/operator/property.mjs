@@ -1,5 +1,5 @@
 // Combinations of faults in virtual time: node property.mjs [BUG]
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { prepareControllerTest } from 'skedia'
 import * as invariants from './invariants.mjs'
 import { operator } from './operator.mjs'
@@ -11,5 +11,5 @@ const test = await prepareControllerTest({
   invariants,
 })
 const seeds = fc.noShrink(fc.nat())
-await fc.assert(fc.asyncProperty(fc.subarray(test.perturbations), seeds, test.check))
+await fc.assert(fc.property(fc.subarray(test.perturbations), seeds, test.check))
 console.log('held')

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { isDefined } from '../../lib/platform/narrowing.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
@@ -148,7 +148,7 @@ for (const hasRevisions of [true, false]) {
       counts[result] += 1
       return result === (bruteForce(seen) ? 'held' : 'violated')
     }
-    fc.assert(fc.property(turns, agrees), { numRuns: runs(1000), seed: 1 })
+    await fc.assert(fc.property(turns, agrees), { numRuns: runs(1000), seed: 1 })
     t.ok(counts.held > 30 && counts.violated > 30, `both verdicts are common: ${JSON.stringify(counts)}`)
   })
 }
@@ -159,7 +159,7 @@ t.test('the witness accepts every correct history, and none that brute force rej
     const isAccepted = [...checkWitness(history, storeLogOf(history))].length === 0
     return isAccepted ? bruteForce(history.operations) : given.some(({ lie }) => lie !== 'none')
   }
-  t.doesNotThrow(() => fc.assert(fc.property(turns, isRight), { numRuns: runs(1000), seed: 1 }))
+  await t.resolves(fc.assert(fc.property(turns, isRight), { numRuns: runs(1000), seed: 1 }))
 })
 
 t.test('one stale read among 100 clients is reported with the write that it missed', async (t) => {

@@ -41,7 +41,8 @@ export async function prepareControllerTest(
     throw new Error('no perturbation applies: the controller did not react to the scenario')
   return {
     perturbations,
-    check: async (ids, seed) => {
+    check: async (ids, second) => {
+      const seed = typeof second === 'object' ? undefined : second
       const chosen = ids.map((id) => parsePerturbation(id, config.steps.length))
       const result = await baseline.perturb(ids.join(), chosen, { seed }).finally(() => runner.release())
       if (result.inconclusiveReason) throw new Error(`inconclusive: ${result.inconclusiveReason}`)

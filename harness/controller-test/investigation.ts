@@ -75,7 +75,7 @@ async function reproduce(baseline: Baseline, failed: TrialResult): Promise<Trial
   // The fault-free run that goes on in parallel may explain some of the problems at any time.
   const problemsNow = () => baseline.unexplained(failed).filter((one) => !baseline.known.hasAll([one]))
   const suspects = new Set<Perturbation>()
-  for (let fullRuns = 0; fullRuns < reproduceRunsMax; ) {
+  for (let fullRuns = 0; fullRuns < reproduceRunsMax;) {
     const untried = injected.length > 1 ? suspectsOf(baseline, { ...failed, problems: problemsNow() }) : []
     const suspect = untried.find((one) => !suspects.has(one))
     if (suspect) suspects.add(suspect)

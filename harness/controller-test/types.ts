@@ -182,7 +182,8 @@ export interface PreparedControllerTest {
   readonly perturbations: string[]
   /**
    * Runs the scenario with a combination of them. In `sim` isolation, equal arguments give equal runs.
+   * @param seed is ignored if it is an object, such as the context that fast-check passes after the values
    * @throws Error that describes the finding
    */
-  check(perturbations: readonly string[], seed?: number): Promise<void>
+  check(perturbations: readonly string[], seed?: number | object): Promise<void>
 }

@@ -122,7 +122,7 @@ t.test('any input is read or refused with a line, in linear time', async (t) => 
     parse,
     isRefusal: (error: unknown) => error instanceof RangeError && /\bline \d+/.test(error.message),
   }
-  t.ok(checkDamagedInput(test) > 500)
+  t.ok((await checkDamagedInput(test)) > 500)
   const { cpuMs, piece } = slowestRepetition(test, 50_000)
   t.ok(cpuMs < 1000, `${cpuMs} ms for ${JSON.stringify(piece)}`)
 })

@@ -18,8 +18,7 @@ export interface KeyEntry {
 
 /** A condition of a transaction. An absent key has `modRevision` 0 and equals no value. */
 export type TransactionGuard =
-  | { readonly key: string; readonly modRevision: number }
-  | { readonly key: string; readonly value: string }
+  { readonly key: string; readonly modRevision: number } | { readonly key: string; readonly value: string }
 
 /** One key, or with `isPrefix` all keys that start with it. */
 export interface KeySelector {

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync 
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
 import { openPage, requireChromium } from '../../cluster/dashboard/testing/browser.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
@@ -197,7 +197,10 @@ t.test('a link is not trusted, and one from another release says so', { timeout 
 
 t.test('generated runs have the same trace hash in Node, Chromium and Firefox', { timeout }, async (t) => {
   const count = runs(1)
-  const plans = [...fc.sample(generatedPlans(3, 16), 2 * count), ...fc.sample(generatedPlans(5, 10), count)]
+  const plans = [
+    ...(await fc.sample(generatedPlans(3, 16), { numRuns: 2 * count })),
+    ...(await fc.sample(generatedPlans(5, 10), { numRuns: count })),
+  ]
   const saved: SavedRun[] = []
   for (const plan of plans) saved.push(await runPlan(plan))
   const sameAs = ({ traceHash }: SavedRun) => `Every event was the same: the trace hash is ${traceHash}`

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import {
@@ -24,7 +24,7 @@ const parseWith = (fields: object) => () => parseSavedRun(JSON.stringify({ ...ru
 const parseAction = (action: object) => parseWith({ actions: [{ atUs: 1, ...action }] })
 
 t.test('a link gives back the run that it was made from', async (t) => {
-  for (const plan of fc.sample(generatedPlans(5, 30), runs(20)))
+  for (const plan of await fc.sample(generatedPlans(5, 30), { numRuns: runs(20) }))
     t.strictSame(parseFragment(fragmentOf({ ...run, ...plan })), { ...run, ...plan })
   t.equal(parseFragment('#other'), undefined)
 })

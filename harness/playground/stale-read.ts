@@ -1,5 +1,6 @@
 /** The search of `examples/stale-read.mjs`, for the third scene. It simulates only the store. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
+import { checkProperty } from '../../lib/faults/run-arbitrary.ts'
 import { trusted } from '../../lib/api/meta/json.ts'
 import { schedules } from '../../lib/faults/arbitraries.ts'
 import { describeFault, type Schedule } from '../../lib/faults/fault.ts'
@@ -38,9 +39,9 @@ export async function searchStaleRead(
     endMs: 3_000,
     countMax: 6,
   })
-  const { counterexample, numShrinks } = await fc.check(fc.asyncProperty(partitions, holds), {
+  const { counterexample, numShrinks } = await checkProperty(fc.property(partitions, holds), {
     seed,
-    ignoreEqualValues: true,
+    plugins: [fc.ignoreEqualValues()],
     numRuns: trialsMax[reads],
     examples: example === undefined ? [] : [[trusted<Schedule>(example)]],
   })

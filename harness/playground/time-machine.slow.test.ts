@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
@@ -30,7 +30,7 @@ const ordinary = { seed: 1, machines: 3, actions: openingActions(3) } as const
 const killOf = (target: string) => ({ type: 'command', command: { action: 'kill', target } }) as const
 
 t.test('pauses, steps and looks do not change a run', { timeout }, async (t) => {
-  for (const plan of fc.sample(generatedPlans(3, 10), runs(2))) {
+  for (const plan of await fc.sample(generatedPlans(3, 10), { numRuns: runs(2) })) {
     const { machine, state } = open(plan)
     await machine.goTo(0)
     for (let turn = 1; state().position.atUs < plan.endUs - 2_000_000; turn += 1) {

@@ -3,7 +3,8 @@
  * leader without overlap, unless a sequence will do the same. Then come as many of the sequences of
  * `sequences.ts` as fit. Random faults fill the rest of the time; they can have any target and may overlap.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
+import { draw } from '../../lib/faults/run-arbitrary.ts'
 import { singleFaults } from '../../lib/faults/arbitraries.ts'
 import type { FaultEffect, FaultKind, Schedule } from '../../lib/faults/fault.ts'
 import { isDefined } from '../../lib/platform/narrowing.ts'
@@ -106,7 +107,7 @@ export function planFaults(options: {
         .map(([fault, durationMs]) => ({ ...fault, durationMs: Math.min(durationMs, restMs - fault.atMs) }))
     })
     .filter(isDefined)
-  const faults = fc.sample(fc.tuple(...first, ...random), { seed, numRuns: 1, unbiased: true }).flat()
+  const faults = draw(fc.tuple(...first, ...random), seed).flat()
   return {
     firstRound: faults.slice(0, first.length),
     sequences,

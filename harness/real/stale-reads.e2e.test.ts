@@ -1,7 +1,8 @@
 import { spawnSync } from 'node:child_process'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { faults, linearizable, loadCheck, simulate } from '../../cli/exports/testing.ts'
+import { checkProperty } from '../../lib/faults/run-arbitrary.ts'
 
 t.setTimeout(300_000)
 
@@ -24,12 +25,10 @@ t.test(
       { first: schedule[0], options },
       { first: { kind: 'partition', target: 'leader' }, options: { members: 3, reads: 'serializable' } },
     )
-    const property = fc.asyncProperty(
-      faults({ from: schedule }),
-      fc.noShrink(fc.nat()),
-      async (simpler, seed) => linearizable(await simulate(simpler, { ...options, seed })),
+    const property = fc.property(faults({ from: schedule }), fc.noShrink(fc.nat()), async (simpler, seed) =>
+      linearizable(await simulate(simpler, { ...options, seed })),
     )
-    t.match((await fc.check(property, { seed: 1, endOnFailure: true })).errorInstance, {
+    t.match((await checkProperty(property, { seed: 1, endOnFailure: true })).errorInstance, {
       message: found.stdout,
     })
   },

@@ -72,7 +72,9 @@ t.test('a damaged run is replayed or refused, and causes no other error', async 
     try {
       const kept = readRun({ ...files, readText }, directory)
       const { run } = await replayRun(kept)
-      void [stepsText(run, 'all'), verdictText(run), changeOfVerdict(kept, run)]
+      stepsText(run, 'all')
+      verdictText(run)
+      changeOfVerdict(kept, run)
     } catch (error) {
       if (!(error instanceof RunDirectoryError)) throw error
       refused += 1

@@ -1,5 +1,6 @@
 /** User actions as plain data, which fast-check generates and shrinks. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
+import { draw } from '../../lib/faults/run-arbitrary.ts'
 import { defined } from '../../lib/platform/assert.ts'
 import { shorterLists } from '../../lib/faults/arbitraries.ts'
 import { seededRandom } from '../../lib/platform/random.ts'
@@ -51,7 +52,7 @@ export function sampleActions(options: ActionOptions, seed: number): readonly Us
       return fc.tuple(burstsOf([first], fc.constant(startMs)), ...Array.from({ length: bursts }, () => later))
     })
   })
-  const sampled = fc.sample(fc.tuple(...lists), { seed, numRuns: 1, unbiased: true })
+  const sampled = draw(fc.tuple(...lists), seed)
   const drawVariants = variantSampler(seededRandom(BigInt(seed)))
   return sampled
     .flat(3)

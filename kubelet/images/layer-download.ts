@@ -31,7 +31,7 @@ const retryMs = 1000
 export async function downloadLayer(download: LayerDownload): Promise<void> {
   const { clock, files, path, sizeBytes, signal } = download
   const saved = () => files.stat(path)?.sizeBytes ?? 0
-  for (let stalledAttempts = 0; ; ) {
+  for (let stalledAttempts = 0; ;) {
     const before = saved()
     if (sizeBytes > 0 && before === sizeBytes) return
     if (sizeBytes > 0 && before > sizeBytes) files.remove(path)

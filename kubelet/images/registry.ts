@@ -349,7 +349,7 @@ class Session {
     let url = start
     const challenged = new Set<string>()
     let redirects = 0
-    for (let busyTries = 0; ; ) {
+    for (let busyTries = 0; ;) {
       const { origin } = new URL(url)
       const authorization = this.#authorizations.get(origin)
       const response = await this.#send({

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { pods } from '../../lib/api/core/pod.ts'
 import type { PodSpec } from '../../lib/api/types.ts'
@@ -103,7 +103,7 @@ t.test('a parked pod reacts to every change and fault as a pod with a worker doe
     maxLength: 5,
   })
   await fc.assert(
-    fc.asyncProperty(specs, sequences, async (spec, names) => {
+    fc.property(specs, sequences, async (spec, names) => {
       assert.deepEqual(await outcomes(true, spec, names), await outcomes(false, spec, names))
     }),
     { numRuns: runs(60) },

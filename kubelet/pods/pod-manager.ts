@@ -14,7 +14,6 @@ import type { Node } from '../../lib/api/persisted.ts'
 import type { PodStatus } from '../../lib/api/types.ts'
 import { formatTime } from '../../lib/platform/clock.ts'
 import { sometimes } from '../../lib/platform/instrumentation/coverage.ts'
-import { deferred } from '../../lib/platform/async/deferred.ts'
 import { untilAborted } from '../../lib/platform/async/signals.ts'
 import type { TaskGroup } from '../../lib/platform/async/tasks.ts'
 import { type AdmissionInput, admitPod, type AdmissionRejection } from './admission.ts'
@@ -56,7 +55,7 @@ export class PodManager {
   readonly #rejected = new Map<string, PodStatus>()
   /** Pods whose admission is waiting for the first list of pods and a fresh copy of the Node. */
   readonly #awaitingNode = new Set<string>()
-  readonly #firstList = deferred()
+  readonly #firstList = Promise.withResolvers<void>()
   /** The sandboxes of an earlier kubelet that no worker has taken over yet. */
   #unclaimed: readonly PodSandbox[] = []
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { type PodAction, planPod } from './pod-plan.ts'
 import type { ContainerWork, PodObservation } from './pod-model.ts'
@@ -266,7 +266,7 @@ const events = fc.array(
 t.test(
   'under any sequence of events, nothing runs twice, restartPolicy holds, and the pod converges',
   async (t) => {
-    fc.assert(
+    await fc.assert(
       fc.property(
         policies,
         fc.nat({ max: 2 }),

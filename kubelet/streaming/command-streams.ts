@@ -31,8 +31,7 @@ export interface WantedStreams {
 }
 
 export type StreamedExit =
-  | { readonly kind: 'exited'; readonly code: number }
-  | { readonly kind: 'failed'; readonly message: string }
+  { readonly kind: 'exited'; readonly code: number } | { readonly kind: 'failed'; readonly message: string }
 
 /** Parses a boolean query parameter as the apiserver does: true if present and neither "false" nor "0". */
 export function isEnabled(query: URLSearchParams, name: string): boolean {

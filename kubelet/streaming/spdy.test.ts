@@ -60,7 +60,7 @@ t.test('a data frame round-trips', async (t) => {
 })
 
 void t.test('damaged frames are parsed or refused with a SPDY error', async (t) => {
-  const refused = checkDamagedInput({
+  const refused = await checkDamagedInput({
     samples: [
       Buffer.concat([
         synStream(5, { streamtype: 'data', port: '8080' }),

@@ -25,8 +25,7 @@ void t.test('short names are unique, except across versions of one resource', (t
 })
 
 for (const kind of kindCatalog) {
-  void t.test(`${kind.kind} of ${kind.group || 'core'}/${kind.version} satisfies the Kind contract`, (t) => {
-    checkKind(t, kind)
-    t.end()
-  })
+  void t.test(`${kind.kind} of ${kind.group || 'core'}/${kind.version} satisfies the Kind contract`, (t) =>
+    checkKind(t, kind),
+  )
 }

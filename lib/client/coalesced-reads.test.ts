@@ -1,10 +1,9 @@
 import t from 'tap'
-import { deferred } from '../platform/async/deferred.ts'
 import { coalesceReads } from './coalesced-reads.ts'
 
 t.test('callers that arrive during a read share the next one, even if the first fails', async (t) => {
-  const begun = deferred<void>()
-  const ended = deferred<void>()
+  const begun = Promise.withResolvers<void>()
+  const ended = Promise.withResolvers<void>()
   let count = 0
   const read = coalesceReads(async (_key: string) => {
     count += 1

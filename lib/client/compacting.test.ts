@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { jsonInteger } from '../api/meta/int64.ts'
 import { defined } from '../platform/assert.ts'
@@ -16,7 +16,7 @@ t.test('sharing changes neither a value nor its models', async (t) => {
     ),
   }))
   const text = json.map((value) => JSON.stringify(value))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.tuple(text, text, text), (texts) => {
       const [value, first, second] = texts.map((each) => JSON.parse(each))
       const after = [share(value, first, second), first, second]

@@ -18,7 +18,7 @@ export async function listAll<T>(
 ): Promise<ListResult<T>> {
   const items: T[] = []
   let token: string | undefined
-  for (let limit = pageLimit; ; ) {
+  for (let limit = pageLimit; ;) {
     try {
       const page = await client.list({ ...options, limit, continue: token })
       items.push(...page.items)

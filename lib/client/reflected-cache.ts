@@ -9,7 +9,6 @@ import { ApiError, isNotFound, serviceUnavailable } from '../api/meta/status.ts'
 import { assert, AssertionFailed, messageOf } from '../platform/assert.ts'
 import { DeadlineExceeded, type Timer } from '../platform/clock.ts'
 import { sometimes } from '../platform/instrumentation/coverage.ts'
-import { deferred } from '../platform/async/deferred.ts'
 import { deadlinesMs, silencesMs, StallRecord } from '../platform/timeouts/liveness.ts'
 import { untilAborted, withAnySignal } from '../platform/async/signals.ts'
 import { stretched } from '../platform/timeouts/slowdown.ts'
@@ -231,7 +230,7 @@ export class ReflectedCache<T extends ApiObject> implements SharedInformer<T> {
     // Readers that were queued behind an attempt that has timed out fail at once, instead of waiting for a
     // second timeout.
     if (this.#hasJustTimedOut) throw serviceUnavailable(this.stall() ?? `${this.#source.name} is silent`)
-    const { promise, resolve: end } = deferred<unknown>()
+    const { promise, resolve: end } = Promise.withResolvers<unknown>()
     const attempt: Attempt = { end, timer: undefined, awaited: 'revision' }
     this.#attempt = attempt
     this.#limit(attempt)

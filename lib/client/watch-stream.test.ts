@@ -1,11 +1,11 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { ApiError } from '../api/meta/status.ts'
 import { runs } from '../platform/testing/runs.ts'
 import { LineSplitter, parseWatchLine } from './watch-stream.ts'
 
-t.test('lines are reassembled for any chunk boundaries', (t) => {
-  fc.assert(
+t.test('lines are reassembled for any chunk boundaries', async (t) => {
+  await fc.assert(
     fc.property(
       fc.array(
         fc
@@ -30,7 +30,6 @@ t.test('lines are reassembled for any chunk boundaries', (t) => {
     ),
     { numRuns: runs(200) },
   )
-  t.end()
 })
 
 t.test('an oversized line ends the watch instead of filling memory', (t) => {

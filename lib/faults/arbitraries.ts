@@ -2,7 +2,7 @@
  * fast-check arbitraries for fault schedules. Each schedule first picks its own mix of kinds and triggers, so
  * that no kind dominates (swarm testing: Groce et al., ISSTA 2012).
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { trusted } from '../api/meta/json.ts'
 import { isPowerLoss, isTargetedKind, takes } from './active/active-fault.ts'
 import { parseTarget, widened } from './active/fault-target.ts'
@@ -271,8 +271,8 @@ class ScheduleArbitrary extends fc.Arbitrary<Schedule> {
     return Array.isArray(value)
   }
 
-  shrink(schedule: Schedule): fc.Stream<fc.Value<Schedule>> {
-    return fc.stream(simplerSchedules(schedule)).map((simpler) => new fc.Value(simpler, undefined))
+  shrink(schedule: Schedule): IteratorObject<fc.Value<Schedule>> {
+    return simplerSchedules(schedule).map((simpler) => new fc.Value(simpler, undefined))
   }
 }
 

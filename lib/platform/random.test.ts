@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { pick, seededRandom, uuid } from './random.ts'
 import { runs } from './testing/runs.ts'
@@ -6,7 +6,7 @@ import { runs } from './testing/runs.ts'
 const seeds = fc.bigInt({ min: 0n, max: (1n << 64n) - 1n })
 
 t.test('a fork depends on its label only, never on draws made before it', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(seeds, fc.string(), fc.nat(20), (seed, label, draws) => {
       const one = seededRandom(seed)
       const other = seededRandom(seed)
@@ -26,7 +26,7 @@ t.test('a fork depends on its label only, never on draws made before it', async 
 })
 
 t.test('integers stay in their half-open range and reach both ends', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(seeds, fc.integer({ min: 1, max: 1 << 20 }), (seed, bound) => {
       const value = seededRandom(seed).int(bound)
       return Number.isInteger(value) && value >= 0 && value < bound

@@ -5,9 +5,7 @@ import type { MeasurementEvent, TracedMessage, EventOrigin, TraceEvent } from '.
 
 /** `rotated` begins a file, and has the time of the previous file's last event. `checked` ends a check. */
 type Line =
-  | TraceEvent
-  | (EventOrigin & { readonly type: 'rotated' })
-  | (EventOrigin & { readonly type: 'checked' })
+  TraceEvent | (EventOrigin & { readonly type: 'rotated' }) | (EventOrigin & { readonly type: 'checked' })
 
 const lineTypes = ['raft', 'lease', 'status', 'faults', 'measurement', 'rotated', 'checked']
 const preservedLinesMax = 4_000

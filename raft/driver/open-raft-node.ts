@@ -1,5 +1,4 @@
 /** Builds a Raft node from a platform and a data directory. */
-import { deferred } from '../../lib/platform/async/deferred.ts'
 import type { Address, TlsIdentity } from '../../lib/platform/network.ts'
 import { drawIncarnation } from '../lineage.ts'
 import type { RaftMember, RaftNode } from '../raft-node.ts'
@@ -66,7 +65,7 @@ export async function openRaftNode(options: RaftNodeOptions): Promise<RaftNode> 
   const directory = `${options.directory}/wal`
   disk.makeDirectory(directory)
   const lock = disk.lock(directory)
-  const walFailure = deferred<Error>()
+  const walFailure = Promise.withResolvers<Error>()
   // Until the driver exists, a failed write makes this function reject.
   let onWalError: (error: Error) => void = walFailure.resolve
   let wal: Wal | undefined

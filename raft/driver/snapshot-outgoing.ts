@@ -68,7 +68,7 @@ export class OutgoingSnapshot {
   /** Resolves when the peer has installed the snapshot. Rejects on failure or abort. */
   async deliver(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options
-    for (let broken = 0; ; ) {
+    for (let broken = 0; ;) {
       const before = this.#chunks - this.#window.length
       try {
         await this.#overOneConnection(signal)

@@ -194,7 +194,7 @@ function lastTermsOf(log: RaftLog): TracedMemberState['terms'] {
   const oldest = Math.max(1, log.firstIndex - 1)
   for (let high: number = log.lastIndex; high >= oldest && terms.length < termsMax; high -= 1) {
     const term = log.termAt(toLogIndex(high)) ?? 0
-    for (let low = oldest; low < high; ) {
+    for (let low = oldest; low < high;) {
       const middle = Math.floor((low + high) / 2)
       if (log.termAt(toLogIndex(middle)) === term) high = middle
       else low = middle + 1

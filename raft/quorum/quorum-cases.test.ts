@@ -5,7 +5,7 @@
  *   voters 1 2 3, reached 5 7 _      voter 1 has reached 5, voter 2 has reached 7, voter 3 is unknown
  *   voters 1 2 3, votes   y n _      likewise for votes
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { initialConfState } from '../conf-change.ts'
@@ -173,7 +173,7 @@ const halves = fc.tuple(fc.subarray(ids, { maxLength: 5 }), fc.subarray(ids, { m
 void t.test('both methods agree for any joint configuration, indexes and votes', async (t) => {
   const cells = fc.array(fc.constantFrom('_', 'y', 'n'), { minLength: 7, maxLength: 7 })
   const indexes = fc.array(fc.nat({ max: 5 }), { minLength: 7, maxLength: 7 })
-  fc.assert(
+  await fc.assert(
     fc.property(halves, cells, indexes, ([voters, votersOutgoing], votes, reached) => {
       const conf = { ...initialConfState(voters), votersOutgoing }
       const reachedOf = reachedBy(reached.join(' '))

@@ -1,5 +1,5 @@
 /** Checks quorum computations against naive reference implementations. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { initialConfState } from '../conf-change.ts'
@@ -26,7 +26,7 @@ function slowCommitted(voters: readonly MemberId[], values: readonly number[]): 
 }
 
 void t.test('the committed index is the highest that more than half have reached', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(someIds, indexes, (voters, values) => {
       if (voters.length === 0) return
       t.equal(majority.highestMatchedIndex(voters, lookup(values)), slowCommitted(voters, values))
@@ -36,7 +36,7 @@ void t.test('the committed index is the highest that more than half have reached
 })
 
 void t.test('while joint, an index is committed when both halves have committed it', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(someIds, someIds, indexes, (voters, votersOutgoing, values) => {
       if (voters.length === 0 || votersOutgoing.length === 0) return
       const conf: ConfState = { ...initialConfState(voters), votersOutgoing }
@@ -51,7 +51,7 @@ void t.test(
   'an election is won with a majority, lost once a majority is impossible, and pending otherwise',
   async (t) => {
     const votes = fc.array(fc.constantFrom(true, false, undefined), { minLength: 7, maxLength: 7 })
-    fc.assert(
+    await fc.assert(
       fc.property(someIds, votes, (voters, cast) => {
         if (voters.length === 0) return
         const voteOf = (id: MemberId) => cast[ids.indexOf(id)]

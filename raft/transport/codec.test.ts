@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import type { Message, WireMessage } from '../message.ts'
@@ -107,7 +107,7 @@ function plain(messages: readonly WireMessage[]): unknown {
 }
 
 void t.test('every message round-trips through the codec', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(message, { maxLength: 5 }), (messages) => {
       const decoded = decodeRaftMessages(encodeRaftMessages(messages), ends)
       t.same(plain(decoded), plain(messages))
@@ -141,8 +141,8 @@ void t.test('any malformed frame is rejected with a FrameError', async (t) => {
       refused += 1
     }
   }
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), attempt), { numRuns: runs(100) })
-  fc.assert(
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), attempt), { numRuns: runs(100) })
+  await fc.assert(
     fc.property(
       fc.array(message, { minLength: 1, maxLength: 3 }),
       fc.nat(),
@@ -221,7 +221,7 @@ void t.test(
 void t.test('a single-term append round-trips, including large numbers', async () => {
   const numbers = fc.record({ term, prevTerm: term, prevIndex: index, commitIndex: index })
   const data = fc.array(fc.uint8Array({ maxLength: 300 }), { minLength: 1, maxLength: 40 })
-  fc.assert(
+  await fc.assert(
     fc.property(numbers, term, data, (rest, entryTerm, datas) => {
       const entries = datas.map(
         (each, i): Entry => ({

@@ -1,5 +1,5 @@
 /** Checks thousands of seeded sequences of WAL operations and crashes against a model. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { assert } from '../../lib/platform/assert.ts'
 import { type Random, seededRandom } from '../../lib/platform/random.ts'
@@ -93,7 +93,7 @@ void t.test(
   async (t) => {
     let startCount = 0
     await fc.assert(
-      fc.asyncProperty(fc.bigInt({ min: 0n, max: (1n << 40n) - 1n }), async (seed) => {
+      fc.property(fc.bigInt({ min: 0n, max: (1n << 40n) - 1n }), async (seed) => {
         const random = seededRandom(seed)
         const fixture = new WalFixture(seed, 700)
         const model = new Model()
@@ -120,7 +120,7 @@ void t.test(
 void t.test('entries are read back correctly after overwrites and power loss', async (t) => {
   let checked = 0
   await fc.assert(
-    fc.asyncProperty(fc.bigInt({ min: 0n, max: (1n << 40n) - 1n }), async (seed) => {
+    fc.property(fc.bigInt({ min: 0n, max: (1n << 40n) - 1n }), async (seed) => {
       const random = seededRandom(seed)
       const fixture = new WalFixture(seed, 700)
       const model = new Model()

@@ -259,7 +259,7 @@ export class Wal {
   read(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] {
     const entries: Entry[] = []
     let bytes = 0
-    for (let index: number = from; index <= to; ) {
+    for (let index: number = from; index <= to;) {
       const found = this.#frames.find(toLogIndex(index))
       const end = Math.min(to + 1, found?.nextIndex ?? Number.POSITIVE_INFINITY)
       const held = found ? this.#entriesAt(found.location).filter((entry) => entry.index >= index) : []

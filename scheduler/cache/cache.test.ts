@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { ManualClock } from '../testing/manual-clock.ts'
@@ -100,7 +100,7 @@ const event = fc.oneof(
   fc.record({ kind: fc.constantFrom('node' as const, 'no node' as const), node: fc.nat(2) }),
 )
 
-void t.test('totals match the existing pods for any order of node and pod events', (t) => {
+void t.test('totals match the existing pods for any order of node and pod events', async (t) => {
   const property = fc.property(fc.array(event, { maxLength: 60 }), (events) => {
     const cache = new SchedulerCache(new ManualClock())
     /** A simple reference model: pods and nodes by name. */
@@ -140,6 +140,5 @@ void t.test('totals match the existing pods for any order of node and pod events
       if (found.join() !== expected.join()) throw new Error(`${found.join()} instead of ${expected.join()}`)
     }
   })
-  fc.assert(property, { numRuns: runs(500) })
-  t.end()
+  await t.resolves(fc.assert(property, { numRuns: runs(500) }))
 })

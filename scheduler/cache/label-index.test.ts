@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { labelSelectorFrom, matchesLabels, selectorFromLabels } from '../../lib/api/meta/selector.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
@@ -42,7 +42,7 @@ void t.test('the index never misses a node as pods are removed, and ends up empt
     }
     return index.nodesFor([incoming.selector], incoming.info).size === 0
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: runs(300) }))
+  await t.resolves(fc.assert(property, { numRuns: runs(300) }))
 })
 
 void t.test('a selector is looked up by its rarest label', async (t) => {

@@ -18,11 +18,7 @@ export type NodeAction =
   | 'updateCondition'
 export type AssignedPodAction = 'add' | 'delete' | 'updateLabel' | 'updateScaleDown'
 export type OwnPodAction =
-  | 'updateLabel'
-  | 'updateScaleDown'
-  | 'updateTolerations'
-  | 'updateGates'
-  | 'updateClaims'
+  'updateLabel' | 'updateScaleDown' | 'updateTolerations' | 'updateGates' | 'updateClaims'
 export type NamespaceAction = 'add' | 'delete' | 'update'
 /** Deleting storage never makes a pod schedulable. */
 export type StorageAction = 'add' | 'update'

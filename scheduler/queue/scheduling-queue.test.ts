@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { type PodInfo, podInfoOf } from '../cache/pod-info.ts'
@@ -247,7 +247,7 @@ class Model {
   }
 }
 
-void t.test('no pod is lost or popped twice, and every pod is eventually popped', (t) => {
+void t.test('no pod is lost or popped twice, and every pod is eventually popped', async (t) => {
   const property = fc.property(fc.array(operation, { maxLength: 80 }), (operations) => {
     const { queue, clock } = setup()
     const model = new Model()
@@ -266,8 +266,7 @@ void t.test('no pod is lost or popped twice, and every pod is eventually popped'
     }
     if (model.waiting.size > 0) throw new Error(`never popped: ${[...model.waiting].join(' ')}`)
   })
-  fc.assert(property, { numRuns: runs(500) })
-  t.end()
+  await t.resolves(fc.assert(property, { numRuns: runs(500) }))
 })
 
 function applyStep(

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import type { Compare, TxnOperation, TxnRequest } from '../client/store-client.ts'
@@ -216,9 +216,9 @@ const { anyTxn } = fc.letrec<{ anyTxn: TxnRequest; operation: TxnOperation }>((t
   ),
 }))
 
-void t.test('random transactions are permitted exactly when the reference model permits them', (t) => {
+void t.test('random transactions are permitted exactly when the reference model permits them', async (t) => {
   const verdicts = { allowed: 0, denied: 0 }
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyPermission, { maxLength: 5 }), anyTxn, (permissions, request) => {
       const unique = new Map(permissions.map((each) => [`${each.key} ${each.rangeEnd}`, each]))
       const fixture = make(...unique.values())
@@ -233,5 +233,4 @@ void t.test('random transactions are permitted exactly when the reference model 
     { numRuns: runs(500) },
   )
   t.ok(verdicts.allowed > 50 && verdicts.denied > 50, JSON.stringify(verdicts))
-  t.end()
 })

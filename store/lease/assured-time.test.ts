@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { leastTimeLeftMs, type StampedCommand } from '../model/lease-futures.ts'
 import { assuredMs } from './assured-time.ts'
@@ -25,5 +25,5 @@ void t.test('the assured time is the least that the model has left, whichever en
       leastTimeLeftMs(id, [grant], uncommitted)
     )
   }
-  t.equal(fc.check(fc.property(gaps, agrees), { seed: 1, numRuns: 500 }).counterexample, null)
+  await t.resolves(fc.assert(fc.property(gaps, agrees), { seed: 1, numRuns: 500 }))
 })

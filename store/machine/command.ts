@@ -31,8 +31,7 @@ const format = 1
 
 /** A logged command. `as` wraps a command with the user to authorize at apply time. */
 export type Command =
-  | PlainCommand
-  | { readonly kind: 'as'; readonly caller: Caller; readonly command: PlainCommand }
+  PlainCommand | { readonly kind: 'as'; readonly caller: Caller; readonly command: PlainCommand }
 
 export type PlainCommand =
   /** `request` is encoded by `txn/txn-codec`. */

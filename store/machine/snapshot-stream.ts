@@ -132,7 +132,7 @@ export class SnapshotDecoder {
 function parseRecords(payload: Uint8Array): readonly { readonly sub: number; readonly record: Uint8Array }[] {
   const view = viewOf(payload)
   const records: { readonly sub: number; readonly record: Uint8Array }[] = []
-  for (let at = 1; at < payload.length; ) {
+  for (let at = 1; at < payload.length;) {
     const length = view.getUint32(at + 4)
     // Copy the record, because it outlives the chunk.
     records.push({

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { seededRandom } from '../../lib/platform/random.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
@@ -128,13 +128,10 @@ async function runSteps(steps: readonly Step[]): Promise<void> {
 void t.test(
   'checkpoint and replay restore the state whichever batches are lost in a power failure',
   async (t) => {
-    await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 2, maxLength: 25, size: 'max' }), runSteps),
-      {
-        numRuns: runs(150),
-        seed: 11,
-      },
-    )
+    await fc.assert(fc.property(fc.array(step, { minLength: 2, maxLength: 25, size: 'max' }), runSteps), {
+      numRuns: runs(150),
+      seed: 11,
+    })
     t.pass('held')
   },
 )

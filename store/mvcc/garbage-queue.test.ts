@@ -1,5 +1,5 @@
 import { equal } from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { GarbageQueue } from './garbage-queue.ts'
@@ -10,7 +10,7 @@ void t.test('each hash is counted once, and items are dequeued in order', async 
     requestType: fc.constantFrom('push', 'compact', 'take'),
     count: fc.constantFrom(1, 3, 4095, 4096),
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 20 }), (steps) => {
       const queue = new GarbageQueue()
       /** Prefix sums of the hashes. One record becomes garbage at each revision. */

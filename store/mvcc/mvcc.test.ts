@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
@@ -204,28 +204,32 @@ function compareAll(model: StoreModel, real: Real): void {
   real.state.mvcc.check()
 }
 
-void t.test('every key at every readable revision matches the model, across compaction and reload', (t) => {
-  fc.assert(
-    fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: 'max' }), (steps) => {
-      const model = new StoreModel()
-      const real = new Real()
-      for (const id of leaseIds) apply({ kind: 'lease-grant', id, ttlMs: 1000 }, model, real)
-      for (const step of steps) {
-        run(step, model, real)
-        compareAll(model, real)
-      }
-      const events = real.changes.flatMap(({ revision, changes }) =>
-        changes.map(({ key }) => `${key} ${revision}`),
-      )
-      const wanted = Array.from({ length: model.state.revision + 1 }, (_, at) => model.eventsAt(at))
-        .flat()
-        .map(({ kv }) => `${binaryTextOf(kv.key)} ${kv.modRevision}`)
-      if (events.sort().join() !== wanted.sort().join()) throw new Error('events')
-    }),
-    { numRuns: runs(200), seed: 7 },
-  )
-  t.end()
-})
+void t.test(
+  'every key at every readable revision matches the model, across compaction and reload',
+  async (t) => {
+    await t.resolves(
+      fc.assert(
+        fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: 'max' }), (steps) => {
+          const model = new StoreModel()
+          const real = new Real()
+          for (const id of leaseIds) apply({ kind: 'lease-grant', id, ttlMs: 1000 }, model, real)
+          for (const step of steps) {
+            run(step, model, real)
+            compareAll(model, real)
+          }
+          const events = real.changes.flatMap(({ revision, changes }) =>
+            changes.map(({ key }) => `${key} ${revision}`),
+          )
+          const wanted = Array.from({ length: model.state.revision + 1 }, (_, at) => model.eventsAt(at))
+            .flat()
+            .map(({ kv }) => `${binaryTextOf(kv.key)} ${kv.modRevision}`)
+          if (events.sort().join() !== wanted.sort().join()) throw new Error('events')
+        }),
+        { numRuns: runs(200), seed: 7 },
+      ),
+    )
+  },
+)
 
 void t.test('only the newest records remain after compaction and garbage collection', (t) => {
   const real = new Real()

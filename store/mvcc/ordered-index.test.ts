@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import { OrderedIndex } from './ordered-index.ts'
@@ -31,48 +31,53 @@ class Model {
   }
 }
 
-void t.test('ranges, counts and order match a sorted list after any inserts, deletes and removals', (t) => {
-  fc.assert(
-    fc.property(fc.array(step, { minLength: 1, maxLength: 400, size: 'max' }), (steps) => {
-      const index = new OrderedIndex()
-      const model = new Model()
-      let slots = 0
-      for (const step of steps) {
-        if (step.do === 'look') {
-          const range = { start: step.start, end: step.end }
-          const all: string[] = []
-          const live: string[] = []
-          index.visitAll(range, (key) => all.push(key) > 0)
-          index.visitLive(range, (key) => live.push(key) > 0)
-          const wanted = model.inRange(step.start, step.end)
-          const wantedLive = wanted.filter((key) => model.live.get(key))
-          if (all.join() !== wanted.join()) throw new Error(`all: ${all} instead of ${wanted}`)
-          if (live.join() !== wantedLive.join()) throw new Error(`live: ${live} instead of ${wantedLive}`)
-          if (index.countLive(range) !== wantedLive.length) throw new Error('count')
-          continue
-        }
-        const isLive = model.live.get(step.key)
-        if (step.do === 'insert' && isLive === undefined) {
-          index.insert(step.key, slots)
-          model.live.set(step.key, true)
-          model.slots.set(step.key, slots)
-          slots += 1
-        } else if (step.do === 'toggle' && isLive !== undefined) {
-          index.setLive(step.key, !isLive)
-          model.live.set(step.key, !isLive)
-        } else if (step.do === 'remove' && isLive === false) {
-          index.remove(step.key)
-          model.live.delete(step.key)
-          model.slots.delete(step.key)
-        }
-        index.check()
-      }
-      for (const [key, slot] of model.slots) if (index.find(key) !== slot) throw new Error(`slot of ${key}`)
-    }),
-    { numRuns: runs(150), seed: 1 },
-  )
-  t.end()
-})
+void t.test(
+  'ranges, counts and order match a sorted list after any inserts, deletes and removals',
+  async (t) => {
+    await t.resolves(
+      fc.assert(
+        fc.property(fc.array(step, { minLength: 1, maxLength: 400, size: 'max' }), (steps) => {
+          const index = new OrderedIndex()
+          const model = new Model()
+          let slots = 0
+          for (const step of steps) {
+            if (step.do === 'look') {
+              const range = { start: step.start, end: step.end }
+              const all: string[] = []
+              const live: string[] = []
+              index.visitAll(range, (key) => all.push(key) > 0)
+              index.visitLive(range, (key) => live.push(key) > 0)
+              const wanted = model.inRange(step.start, step.end)
+              const wantedLive = wanted.filter((key) => model.live.get(key))
+              if (all.join() !== wanted.join()) throw new Error(`all: ${all} instead of ${wanted}`)
+              if (live.join() !== wantedLive.join()) throw new Error(`live: ${live} instead of ${wantedLive}`)
+              if (index.countLive(range) !== wantedLive.length) throw new Error('count')
+              continue
+            }
+            const isLive = model.live.get(step.key)
+            if (step.do === 'insert' && isLive === undefined) {
+              index.insert(step.key, slots)
+              model.live.set(step.key, true)
+              model.slots.set(step.key, slots)
+              slots += 1
+            } else if (step.do === 'toggle' && isLive !== undefined) {
+              index.setLive(step.key, !isLive)
+              model.live.set(step.key, !isLive)
+            } else if (step.do === 'remove' && isLive === false) {
+              index.remove(step.key)
+              model.live.delete(step.key)
+              model.slots.delete(step.key)
+            }
+            index.check()
+          }
+          for (const [key, slot] of model.slots)
+            if (index.find(key) !== slot) throw new Error(`slot of ${key}`)
+        }),
+        { numRuns: runs(150), seed: 1 },
+      ),
+    )
+  },
+)
 
 void t.test('10,000 keys inserted in any order are found, counted and removed', (t) => {
   const index = new OrderedIndex()

@@ -146,7 +146,7 @@ export class BlockDirectory {
     if (this.#empty * 2 <= this.#length || this.#length <= initialRows()) return
     const columns = Object.values(this.#columns)
     let to = 0
-    for (let from = this.#firstFilled(0); from < this.#length; ) {
+    for (let from = this.#firstFilled(0); from < this.#length;) {
       const end = this.#firstEmpty(from)
       for (const column of columns) column.copyWithin(to, from, end)
       to += end - from

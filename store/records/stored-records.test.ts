@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { createNodeClock } from '../../lib/platform/node/clock.ts'
 import { seededRandom } from '../../lib/platform/random.ts'
@@ -149,7 +149,7 @@ const action = fc.oneof(
 
 void t.test('records match a model across appends, removals, checkpoints and power loss', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(action, { maxLength: 14 }), async (actions) => {
+    fc.property(fc.array(action, { maxLength: 14 }), async (actions) => {
       const model = new Model()
       for (const act of actions) {
         await act(model)

@@ -4,7 +4,6 @@
  *   lock → identity → roll back to the checkpoint → Raft replays its WAL → open client ports
  */
 import { withLivenessClock } from '../../lib/platform/clock.ts'
-import { deferred } from '../../lib/platform/async/deferred.ts'
 import type { GrpcHandler, GrpcObserver } from '../../lib/platform/grpc.ts'
 import type { Address } from '../../lib/platform/network.ts'
 import type { Component, Platform } from '../../lib/platform/platform.ts'
@@ -150,7 +149,7 @@ async function serve(
   })
   const leaderlessMs = 3 * (config.raftTuning?.electionTimeoutMs ?? defaultTuning.electionTimeoutMs)
   const etcd = createEtcdApi({ clock, service, clusterId, memberId: id, leaderlessMs })
-  const removal = deferred<string>()
+  const removal = Promise.withResolvers<string>()
   await raft.start(raftHandlers(platform, service, server, removal.resolve))
   const gate = new StartupGate()
   const ports = await openPorts({ platform, config, service, server, etcd, gate, observer })

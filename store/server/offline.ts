@@ -3,7 +3,6 @@
  * the member, and it reaches none. Opening changes the directory, so pass a copy.
  */
 import { sleep } from '../../lib/platform/clock.ts'
-import { deferred } from '../../lib/platform/async/deferred.ts'
 import { type Address, type Listener, NetworkError } from '../../lib/platform/network.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { StoreError } from '../client/store-client.ts'
@@ -76,7 +75,7 @@ async function withMember<T>(
   signal: AbortSignal | undefined,
   use: (member: StoreMember, ended: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const failure = deferred<Error>()
+  const failure = Promise.withResolvers<Error>()
   const listen = async ({ address }: { readonly address: Address }): Promise<Listener> => ({
     address,
     close: async () => {},

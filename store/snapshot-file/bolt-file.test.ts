@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../lib/platform/testing/runs.ts'
 import type { LeafItem } from './bolt-layout.ts'
@@ -85,7 +85,7 @@ void t.test('empty, single-item and three-level buckets round-trip', (t) => {
   t.end()
 })
 
-void t.test('arbitrary keys and values round-trip', (t) => {
+void t.test('arbitrary keys and values round-trip', async (t) => {
   const anyBytes = (maxLength: number) => fc.uint8Array({ minLength: 1, maxLength })
   const anyItems = fc
     .uniqueArray(fc.tuple(anyBytes(2_000), anyBytes(6_000)), {
@@ -95,17 +95,18 @@ void t.test('arbitrary keys and values round-trip', (t) => {
     .map((pairs) =>
       pairs.map(([key, value]) => ({ key, value })).sort((a, b) => Buffer.compare(a.key, b.key)),
     )
-  fc.assert(
-    fc.property(anyItems, anyItems, (first, second) => {
-      const buckets = new Map([
-        ['first', first],
-        ['second', second],
-      ])
-      return isSame(read(write(buckets)), buckets)
-    }),
-    { numRuns: runs(30) },
+  await t.resolves(
+    fc.assert(
+      fc.property(anyItems, anyItems, (first, second) => {
+        const buckets = new Map([
+          ['first', first],
+          ['second', second],
+        ])
+        return isSame(read(write(buckets)), buckets)
+      }),
+      { numRuns: runs(30) },
+    ),
   )
-  t.end()
 })
 
 void t.test('a writer refuses keys out of order', (t) => {

@@ -68,7 +68,7 @@ void t.test('a truncated file is rejected by name', (t) => {
 })
 
 void t.test('a file with several damages is read or refused by name', async (t) => {
-  const refused = checkDamagedInput({
+  const refused = await checkDamagedInput({
     samples: [whole],
     parse: (bytes) => load(sourceOf(bytes)),
     isRefusal: (error) => error instanceof Error && error.message.startsWith('/snap.db at offset'),

@@ -149,7 +149,7 @@ class StagedSnapshot {
   #step(): void {
     this.#options.onSlice(sliceBytes)
     try {
-      for (let bytes = 0; bytes < sliceBytes; ) {
+      for (let bytes = 0; bytes < sliceBytes;) {
         const next = this.#steps.next()
         if (next.done) {
           this.#source.snapshot.close()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { defined } from '../../lib/platform/assert.ts'
 import { runs } from '../../lib/platform/testing/runs.ts'
@@ -437,8 +437,8 @@ function checkReader(reader: Reader, history: readonly Seen[]): void {
   if (found.join() !== wanted.join()) throw new Error(`received ${found.join()} instead of ${wanted.join()}`)
 }
 
-void t.test('watch guarantees hold with slow readers, late starts and compaction', (t) => {
-  fc.assert(
+void t.test('watch guarantees hold with slow readers, late starts and compaction', async (t) => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 80, size: 'max' }), (steps) => {
       const fixture = new Fixture()
       const readers: Reader[] = []
@@ -475,7 +475,6 @@ void t.test('watch guarantees hold with slow readers, late starts and compaction
     { numRuns: runs(300), seed: 5 },
   )
   t.pass('held')
-  t.end()
 })
 
 /** Pumps once, with time for two revisions. */

@@ -60,7 +60,7 @@ async function writeFor(cluster: E2eCluster, user: E2eUser, minutes: number): Pr
   const counts = { writes: 0, failed: 0 }
   const target = user.client.resource(configMaps, 'default')
   await target.create({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'bench' } })
-  for (const endMs = performance.now() + minutes * 60_000; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + minutes * 60_000; performance.now() < endMs;) {
     const write = target.patch('bench', { data: { n: `${counts.writes}` } }, { type: 'merge' })
     const [{ status }] = await Promise.allSettled([write, delay(writeEveryMs)])
     counts[status === 'fulfilled' ? 'writes' : 'failed'] += 1

@@ -1,5 +1,5 @@
 /** Generates pods whose containers vary in their user, groups, capabilities, privileges and mounts. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Container, PodSpec, SecurityContext } from '../../lib/api/types.ts'
 
 /** The `USER` of each image. Its /etc/passwd has only root and app (1000). */

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { containersPerPod, podSpecs } from './container-generator.ts'
 import { viewDifferencesOf, viewsOf } from './container-views.ts'
@@ -6,7 +6,7 @@ import { viewDifferencesOf, viewsOf } from './container-views.ts'
 t.setTimeout(3_600_000)
 
 t.test('500 fresh containers see what they see under containerd', { timeout: 3_600_000 }, async (t) => {
-  const specs = fc.sample(podSpecs, 500 / containersPerPod)
+  const specs = await fc.sample(podSpecs, { numRuns: 500 / containersPerPod })
   const theirs = await viewsOf('containerd', specs)
   const ours = await viewsOf('skedia', specs)
   const cases = specs.flatMap(({ securityContext, containers }, pod) =>

@@ -1,5 +1,5 @@
 /** Generates the layers of an image. It uses only a few names, so that entries often have the same path. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { TarEntry } from './layer-archive.ts'
 
 export type Layers = readonly (readonly TarEntry[])[]

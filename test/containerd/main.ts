@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { gzipSync } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { podSpecs } from './container-generator.ts'
 import { portable, viewsOf } from './container-views.ts'
 import { arbitraryLayers, regressions } from './generator.ts'
@@ -14,10 +14,10 @@ import { Unpackers } from './unpackers.ts'
 
 async function record(unpackers: Unpackers): Promise<void> {
   const lines: string[] = []
-  for (const one of [...regressions, ...fc.sample(arbitraryLayers, { seed: 1, numRuns: 32 })])
+  for (const one of [...regressions, ...(await fc.sample(arbitraryLayers, { seed: 1, numRuns: 32 }))])
     lines.push(JSON.stringify({ layers: one, tree: await unpackers.treeOfContainerd(one) }))
   writeFileSync('test/containerd/recorded.txt', `${lines.join('\n')}\n`)
-  const specs = fc.sample(podSpecs, { seed: 1, numRuns: 3 })
+  const specs = await fc.sample(podSpecs, { seed: 1, numRuns: 3 })
   const views = await viewsOf('containerd', specs)
   const pods = specs.map((spec, at) => `${JSON.stringify({ spec, views: views[at]?.map(portable) })}\n`)
   writeFileSync('test/containerd/recorded-pods.txt', pods.join(''))

@@ -10,6 +10,7 @@ import { sleep } from '../../lib/platform/clock.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import type { ChildProcess } from '../../lib/platform/processes.ts'
+import '../../lib/platform/testing/show-warnings.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 
 export interface CliResult {

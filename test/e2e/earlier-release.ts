@@ -1,6 +1,6 @@
 /** Builds an earlier release of Skedia from this repository's history. */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 
 export const release010 = 'c2e009d'
 export const release020 = 'efd9ecd'
@@ -29,7 +29,7 @@ export function buildRelease(commit: string, directory: string): string | undefi
   mkdirSync(directory, { recursive: true })
   if (spawnSync('git', ['archive', '-o', `${directory}/source.tar`, commit]).status !== 0) return undefined
   execFileSync('tar', ['-xf', 'source.tar'], { cwd: directory })
-  symlinkSync(`${process.cwd()}/node_modules`, `${directory}/node_modules`)
+  linkDependencies(directory)
   // Old dashboards drew a chart with uplot, which is not installed. No test opens their page.
   for (const name of ['latency-plot.tsx', 'page.css']) {
     const path = `${directory}/dashboard/browser/${name}`
@@ -42,4 +42,13 @@ export function buildRelease(commit: string, directory: string): string | undefi
     cwd: directory,
   })
   return `${directory}/bin/skedia.js`
+}
+
+/** Earlier releases use the installed packages, except that they need fast-check 4. */
+function linkDependencies(directory: string): void {
+  mkdirSync(`${directory}/node_modules`)
+  for (const name of readdirSync('node_modules')) {
+    const source = name === 'fast-check' ? 'fast-check4' : name
+    symlinkSync(`${process.cwd()}/node_modules/${source}`, `${directory}/node_modules/${name}`)
+  }
 }

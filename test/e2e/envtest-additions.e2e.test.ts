@@ -1,6 +1,6 @@
 /** `skedia envtest --nodes`, started as controller-runtime's envtest starts it. */
 import { execFileSync, spawn } from 'node:child_process'
-import { type JsonWebKey, verify } from 'node:crypto'
+import { verify, type webcrypto } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import t from 'tap'
@@ -78,7 +78,7 @@ t.test(
     const review = await client.resource(tokenReviews).create(trusted({ metadata: {}, spec: { token } }))
     t.equal(review.status?.authenticated, true)
     const [signed = '', signature = ''] = token.split(/\.(?=[^.]*$)/)
-    const [key = {}] = trusted<{ keys: JsonWebKey[] }>(await client.read('/openid/v1/jwks')).keys
+    const [key = {}] = trusted<{ keys: webcrypto.JsonWebKey[] }>(await client.read('/openid/v1/jwks')).keys
     t.ok(
       verify(
         'sha256',

@@ -45,7 +45,7 @@ async function awaitWrite(): Promise<void> {
 function interrupted(name: string, operate: () => Promise<unknown>, prepare?: () => Promise<unknown>): void {
   void t.test(`${name} loses no write, wherever it is killed`, { timeout }, async (t) => {
     let count = 0
-    for (let hasKilled = true; hasKilled; ) {
+    for (let hasKilled = true; hasKilled;) {
       await awaitWrite()
       await prepare?.()
       count += 1

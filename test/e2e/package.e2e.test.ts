@@ -38,6 +38,12 @@ async function run(command: string, ...args: readonly string[]): Promise<string>
   return (await promisify(execFile)(command, args, { cwd: directory, env, timeout: 120_000 })).stdout
 }
 
+/** Replaces a package in the test's directory with the repository's `source`. */
+function link(name: string, source: string = name): void {
+  rmSync(`${directory}/node_modules/${name}`, { recursive: true, force: true })
+  symlinkSync(resolve('node_modules', source), `${directory}/node_modules/${name}`)
+}
+
 t.test('the package is packed and installed', async (t) => {
   const { stdout } = await cluster.run('npm', [
     'pack',
@@ -59,14 +65,10 @@ t.test('the package is packed and installed', async (t) => {
     '--no-audit',
     '--no-fund',
     tarball,
-    'jest@29.7.0',
+    'jest@30.5.2',
   )
   t.notOk(existsSync(`${directory}/node_modules/@clinic`), 'clinic is optional')
-  // Jest brings the newest types of Node, and the package promises those of Node 20.
-  for (const name of linkedModules) {
-    rmSync(`${directory}/node_modules/${name}`, { recursive: true, force: true })
-    symlinkSync(resolve('node_modules', name), `${directory}/node_modules/${name}`)
-  }
+  for (const name of linkedModules) link(name)
 })
 
 t.test('the package contains the playground', async (t) => {
@@ -76,6 +78,8 @@ t.test('the package contains the playground', async (t) => {
 
 t.test('the programs that were written for earlier releases compile and pass', async (t) => {
   cpSync('test/e2e/consumers', directory, { recursive: true })
+  link('fast-check', 'fast-check4')
+  t.teardown(() => link('fast-check'))
   const programs = readdirSync(directory).filter((name) => name.startsWith('release-'))
   t.equal(
     await run(process.execPath, compiler, '--strict', '--module', 'nodenext', '--types', 'node', ...programs),
@@ -107,6 +111,16 @@ t.test('the examples pass', async (t) => {
     ),
     /2 passed/,
   )
+})
+
+t.test("a warning is printed under tap, which turns off Node's warnings", async (t) => {
+  const program = `
+    import { faults } from 'skedia/testing'
+    import t from 'tap'
+    t.ok(faults({ kind: 'kill' }))`
+  writeFileSync(`${directory}/warns.mjs`, program)
+  const tap = 'node node_modules/tap/dist/esm/run.mjs --disable-coverage warns.mjs'
+  t.match(await run('sh', '-c', `${tap} 2>&1`), 'SkediaWarning: faults ignores the unknown option "kind"')
 })
 
 t.test('the examples that search for a counterexample find it', async (t) => {
@@ -162,8 +176,23 @@ t.test('Jest with its defaults, and CommonJS, load the package', async (t) => {
     export { faults } from 'skedia/testing'
     export const cluster: Promise<Cluster> = startCluster()`,
   )
-  const flags = ['--noEmit', '--strict', '--module', 'node16', '--types', 'node']
-  t.equal(await run(process.execPath, compiler, ...flags, 'typed.cts'), '')
+  const compile = (module: string) =>
+    run(
+      process.execPath,
+      compiler,
+      '--noEmit',
+      '--strict',
+      '--module',
+      module,
+      '--types',
+      'node',
+      'typed.cts',
+    )
+  t.equal(await compile('nodenext'), '')
+  // fast-check 5 is only an ES module, which `node16` does not let a CommonJS file import.
+  link('fast-check', 'fast-check4')
+  t.teardown(() => link('fast-check'))
+  t.equal(await compile('node16'), '')
 })
 
 t.test('the type declarations are complete', async (t) => {

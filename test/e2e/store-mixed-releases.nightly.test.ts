@@ -92,7 +92,7 @@ for (const commit of [
       for (let count = 0; count < 20; count += 1) await put((member % 3) + 1)
       await start(member, program)
       await put(member)
-      for (const endMs = clock.monotonicMs() + writingMs; clock.monotonicMs() < endMs; ) await put(member)
+      for (const endMs = clock.monotonicMs() + writingMs; clock.monotonicMs() < endMs;) await put(member)
     }
     const lines = readFileSync(`${scratch}/log`, 'utf8').split('\n')
     t.ok(lines.some((line) => line.includes('snapshot installed')))

@@ -5,7 +5,6 @@
 import { readdirSync } from 'node:fs'
 import { assert, defined, messageOf } from '../../lib/platform/assert.ts'
 import { sleep } from '../../lib/platform/clock.ts'
-import { deferred } from '../../lib/platform/async/deferred.ts'
 import { createNodePlatform } from '../../lib/platform/node/platform.ts'
 import type { Platform } from '../../lib/platform/platform.ts'
 import { seededRandom } from '../../lib/platform/random.ts'
@@ -70,7 +69,7 @@ class Members {
   readonly #directory: string
   readonly #platform: Platform
   readonly #running: (StoreMember | undefined)[]
-  readonly #halted = deferred<Error>()
+  readonly #halted = Promise.withResolvers<Error>()
 
   constructor(directory: string, count: number) {
     this.#directory = directory

@@ -1,6 +1,6 @@
 /** Checks that what an apiserver accepts and returns has the types of `lib/api/persisted.ts`. */
 import { readFileSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { fieldOf, isArray, isObject } from '../../lib/api/meta/json.ts'
 import { type Definition, schemaDefinitionOf, type TypeSchema } from '../../lib/api/meta/schema.ts'
 import { guaranteedFields, unprocessedFields } from '../../tools/api-schema/guaranteed-fields.ts'
@@ -77,7 +77,7 @@ export async function sendSparse(
       if (!fieldOf(fieldOf(body, 'metadata'), field)) missing.add(`ObjectMeta.${field}`)
   }
   const attempt = async (method: string, url: string, base: unknown): Promise<void> => {
-    for (const body of sparseCopies(base, samples)) check(await send(method, `${url}?dryRun=All`, body))
+    for (const body of await sparseCopies(base, samples)) check(await send(method, `${url}?dryRun=All`, body))
   }
 
   await attempt('POST', collection, object)
@@ -96,14 +96,16 @@ export async function sendSparse(
   return { accepted, missing }
 }
 
-function sparseCopies(object: unknown, samples: number): readonly unknown[] {
+async function sparseCopies(object: unknown, samples: number): Promise<readonly unknown[]> {
   const fields = isObject(object) ? object : {}
   const removals = objectVariationsOf({
     name: '',
     object: { apiVersion: '', kind: '', ...fields, metadata: {} },
   }).filter(({ label }) => label === 'absent' || label === '{}' || label === '""')
   if (removals.length === 0) return [object]
-  const sets = fc.sample(fc.subarray(removals, { maxLength: Math.min(6, removals.length) }), samples)
+  const sets = await fc.sample(fc.subarray(removals, { maxLength: Math.min(6, removals.length) }), {
+    numRuns: samples,
+  })
   // Inner fields go first, because changing one would bring back a parent that was removed.
   return [...removals.map((removal) => [removal]), ...sets].map((set) => set.reduceRight(varied, object))
 }

@@ -47,7 +47,7 @@ const portlessTests =
   /^(lib\/platform\/node\/network|kubelet\/(images|runtime\/oci)|test\/(containerd|power-cuts|upstream\/node))\//
 /** These install npm packages, so they need the host's network. */
 const onlineTests = /\/(latency|package|profile)\.e2e\.|\/acceptance\/|\.nightly\./
-/** Node 20 parses these CAs at every start, which then takes three times as long. */
+/** Only tests that install packages need the machine's extra CAs, which Node must parse. */
 const offlineEnv = { NODE_EXTRA_CA_CERTS: '' }
 /** In a network namespace of its own, a test can run beside one of the machine lane. */
 const namespaceLane = {

@@ -3,13 +3,12 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { watch } from 'node:fs'
 import { dirname } from 'node:path'
-import { deferred } from '../../lib/platform/async/deferred.ts'
 import { sourcePaths } from '../sources.ts'
 
 /** Builds and runs the runner with `args`, and again after each change. Each run is a new process. */
 export async function watchTests(args: readonly string[]): Promise<never> {
   for (;;) {
-    const changed = deferred<void>()
+    const changed = Promise.withResolvers<void>()
     // A recursive watch on Linux loses a file that an editor replaces.
     const directories = new Set(sourcePaths().map((path) => dirname(path)))
     const watchers = [...directories].map((directory) =>

@@ -12,7 +12,6 @@
  */
 import { tooManyRequests } from '../../../lib/api/meta/status.ts'
 import type { Clock } from '../../../lib/platform/clock.ts'
-import { extend } from '../../../lib/platform/collections/extend.ts'
 import type { User } from '../../authn/user.ts'
 import type { RequestInfo } from '../request-info.ts'
 import type { FlowConfig, LevelConfig } from './flow-config.ts'
@@ -172,14 +171,15 @@ export class FlowControl {
     const arrivedMs = clock.monotonicMs()
     let reservation: SeatReservation | undefined
     let wake = () => {}
-    const waiting: Ticket = extend(ticket, {
+    const waiting: Ticket = {
+      ...ticket,
       start: (onEnd: (tookMs: number) => void) => {
         const startedMs = clock.monotonicMs()
         observer.started(level.config.name, waiting, startedMs - arrivedMs)
         reservation = this.#reservationOf(level, waiting, { startedMs, onEnd })
         wake()
       },
-    })
+    }
     let outcome: QueueDecision = request.signal.aborted ? 'cancelled' : this.#seat(level, waiting)
     if (outcome === 'waits')
       outcome = await this.#waitInQueue(request, (onTurn) => {

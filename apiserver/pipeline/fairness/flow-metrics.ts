@@ -1,6 +1,5 @@
 /** Flow control metrics, with upstream's names (k8s.io/apiserver/pkg/util/flowcontrol/metrics). */
 import type { Clock } from '../../../lib/platform/clock.ts'
-import { extend } from '../../../lib/platform/collections/extend.ts'
 import type { Metrics } from '../../../lib/platform/metrics.ts'
 import type { LevelConfig } from './flow-config.ts'
 
@@ -89,11 +88,11 @@ export function observeFlows(clock: Clock, metrics: Metrics): FlowObserver {
       inFlight[kindOf(request)].add(1)
       dispatched.add(1, labels(level, request))
       seats.observe(request.seats, labels(level, request))
-      waits.observe(waitedMs / 1000, extend(labels(level, request), { execute: 'true' }))
+      waits.observe(waitedMs / 1000, { ...labels(level, request), execute: 'true' })
     },
     ended: (level, request, tookMs) => {
       inFlight[kindOf(request)].add(-1)
-      runs.observe(tookMs / 1000, extend(labels(level, request), { type: 'regular' }))
+      runs.observe(tookMs / 1000, { ...labels(level, request), type: 'regular' })
     },
     rejected: (level, request, { reason, waitedMs }) => {
       rejected.add(1, { ...labels(level, request), reason })

@@ -18,7 +18,6 @@ import {
 } from '../../../lib/client/index.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { sleep } from '../../../lib/platform/clock.ts'
-import { deferred } from '../../../lib/platform/async/deferred.ts'
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import { decodeTextFile } from '../../../lib/platform/encoding/text-encoding.ts'
 import { publicClient } from './object-client.ts'
@@ -57,7 +56,7 @@ export function createControllerContext(
     scope: InformerScope = {},
   ): Promise<Cache<Persisted<T>>> => {
     const { namespace, ...selectors } = scope
-    const synced = deferred()
+    const synced = Promise.withResolvers<void>()
     const onHandlerError = (error: unknown): void => log(`informer handler failed: ${messageOf(error)}`)
     const target = new Cache<Persisted<T>>({ onSynced: synced.resolve, onHandlerError })
     const objects = client.resource(resource, namespace)

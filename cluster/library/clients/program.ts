@@ -4,7 +4,6 @@ import type { ClientPlatform } from '../../../lib/client/index.ts'
 import { guardService } from '../../../lib/platform/sim/zombie-guard.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
 import { type Clock, livenessClock, type Timer } from '../../../lib/platform/clock.ts'
-import { deferred } from '../../../lib/platform/async/deferred.ts'
 import { createNodeProcesses } from '../../../lib/platform/node/processes.ts'
 import { TaskGroup } from '../../../lib/platform/async/tasks.ts'
 import type { SendApiCall } from '../backend.ts'
@@ -97,7 +96,7 @@ export function startFunction(
   }: { readonly platform: ClientPlatform; readonly send: SendApiCall; readonly log: Log },
 ): RunningProgram {
   const owner = { name: 'controller', isAlive: true, isPaused: false }
-  const exit = deferred<string>()
+  const exit = Promise.withResolvers<string>()
   const timers = new Set<Timer>()
   const setTimer = (clock: Clock, delayMs: number, callback: () => void): Timer => {
     const cancel = (): void => {

@@ -1,5 +1,4 @@
 /** The load balancer's backends: their state, and the choice of one for each connection. */
-import { type Deferred, deferred } from '../../../lib/platform/async/deferred.ts'
 import { type Address, formatAddress } from '../../../lib/platform/network.ts'
 import { type BackendHealth, type HealthEvent, stepHealth } from './backend-health.ts'
 
@@ -8,9 +7,9 @@ import { type BackendHealth, type HealthEvent, stepHealth } from './backend-heal
  */
 type Checks =
   | { readonly kind: 'running' }
-  | { readonly kind: 'paused'; readonly resume: () => void; readonly result: Deferred<void> }
+  | { readonly kind: 'paused'; readonly resume: () => void; readonly result: PromiseWithResolvers<void> }
   /** The first check after a pause has not ended yet. */
-  | { readonly kind: 'resuming'; readonly result: Deferred<void> }
+  | { readonly kind: 'resuming'; readonly result: PromiseWithResolvers<void> }
   | { readonly kind: 'removed' }
 
 export class BalancedServer {
@@ -68,7 +67,7 @@ export class BalancedServer {
   pause(): Promise<void> {
     return new Promise((resume) => {
       if (this.isRemoved) resume()
-      else this.#setChecks({ kind: 'paused', resume, result: deferred() })
+      else this.#setChecks({ kind: 'paused', resume, result: Promise.withResolvers<void>() })
     })
   }
 
@@ -114,7 +113,7 @@ export class BackendPool {
 
   /** Resolves when a backend is known to be ready, or else when the health of all backends is current. */
   refresh(): Promise<unknown> {
-    const isReady = deferred<void>()
+    const isReady = Promise.withResolvers<void>()
     const near = this.backends.filter(({ address }) => address.host === this.#preferredHost)
     const refreshed = this.backends.map(async (backend) => {
       await backend.refresh()

@@ -5,7 +5,6 @@
 import { type IdentityFiles, liveIdentity } from '../../../lib/component/live-identity.ts'
 import { FaultPort, type FaultPortRequest } from '../../../lib/faults/impairments/fault-port.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
-import { deferred } from '../../../lib/platform/async/deferred.ts'
 import type { Log } from '../../../lib/platform/log.ts'
 import { type Address, NetworkError } from '../../../lib/platform/network.ts'
 import type { Platform } from '../../../lib/platform/platform.ts'
@@ -53,7 +52,7 @@ const activityByState: Readonly<Record<string, Activity>> = { R: 'busy', D: 'blo
  * collected.
  */
 export function createBalancerService(host: BalancerPlatform): BalancerService {
-  let warned = deferred<BalancerReply>()
+  let warned = Promise.withResolvers<BalancerReply>()
   const log: Log = {
     ...host.log,
     warn: (message, { error } = {}) =>
@@ -74,7 +73,7 @@ export function createBalancerService(host: BalancerPlatform): BalancerService {
     return activityByState[(pid !== null && host.processes.find(pid)?.state) || ''] ?? 'idle'
   }
   const open = async ({ identity, routing, ...config }: Open): Promise<BalancerReply> => {
-    warned = deferred()
+    warned = Promise.withResolvers()
     route(routing)
     try {
       const tls = liveIdentity(platform, identity)
@@ -93,7 +92,7 @@ export function createBalancerService(host: BalancerPlatform): BalancerService {
         route(request.routing)
         return {}
       case 'await-warning':
-        return balancer ? warned.promise.finally(() => (warned = deferred())) : {}
+        return balancer ? warned.promise.finally(() => (warned = Promise.withResolvers())) : {}
       case 'close': {
         const closed = balancer?.close()
         balancer = undefined

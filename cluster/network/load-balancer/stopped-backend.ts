@@ -55,7 +55,7 @@ export async function hasStopped(
       () => {},
     )
   }
-  for (let score = 0; score < idleLooks; ) {
+  for (let score = 0; score < idleLooks;) {
     await sleep(clock, lookEveryMs, signal)
     if (responding.has(backend)) return false
     // An idle process counts only once another backend has responded. Until then, the load balancer itself

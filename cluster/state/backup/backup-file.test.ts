@@ -1,5 +1,5 @@
 import { deepEqual } from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { codeOf } from '../../../lib/platform/assert.ts'
 import { createNodePlatform } from '../../../lib/platform/node/platform.ts'
@@ -88,7 +88,7 @@ t.test('a damaged backup is refused, or has its original content', async (t) => 
   })
   const length = fc.oneof(fc.nat(intact.length), { arbitrary: fc.constant(intact.length), weight: 5 })
   let refusedCount = 0
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(damage, { minLength: 1, maxLength: 3 }),
     length,
     async (damages, end) => {
@@ -106,7 +106,11 @@ t.test('a damaged backup is refused, or has its original content', async (t) => 
       }
     },
   )
-  await fc.assert(property, { numRuns: runs(400), timeout: 10_000, endOnFailure: true, unbiased: true })
+  await fc.assert(property, {
+    numRuns: runs(400),
+    endOnFailure: true,
+    plugins: [fc.timeout(10_000), fc.unbiased()],
+  })
   t.ok(refusedCount > 200, `${refusedCount} were refused`)
 })
 

@@ -13,7 +13,7 @@ const writesInFlightMax = 200
 /** All keys of the API at one revision. @throws StoreError */
 export async function readObjects(store: StoreClient): Promise<KeyValues> {
   const values = new Map<string, Uint8Array>()
-  for (let key: Uint8Array = registry, revision = 0; ; ) {
+  for (let key: Uint8Array = registry, revision = 0; ;) {
     const page = await store.range({ key, rangeEnd: prefixEnd(registry), limit: pageKeys, revision })
     for (const kv of page.kvs) values.set(Buffer.from(kv.key).toString(), kv.value)
     const last = page.kvs.at(-1)

@@ -31,7 +31,7 @@ export function findConflict(
   if (!conflict) return undefined
   // Drops the suspects in ever smaller runs, as delta debugging does.
   for (let length = conflict.length >> 1; length > 0; length >>= 1) {
-    for (let at = 0; at + length < conflict.length; ) {
+    for (let at = 0; at + length < conflict.length;) {
       const rest: CandidateOperation[] = conflict.toSpliced(at, length)
       if (isConflict(rest)) conflict = rest
       else at += length

@@ -14,8 +14,7 @@ import { countBefore } from '../sorted.ts'
 import { type CatalogModel, type Conflict, conflictOf } from './model.ts'
 
 export type CounterInput =
-  | { readonly type: 'read' | 'increment' }
-  | { readonly type: 'add'; readonly value: number }
+  { readonly type: 'read' | 'increment' } | { readonly type: 'add'; readonly value: number }
 
 type Counted = ValidOperation<CounterInput>
 
@@ -101,7 +100,7 @@ function findLostChange(operations: readonly Counted[], initial: number, sign: 1
   let totalMin = -Infinity
   let returnedCount = 0
   for (const later of returned.toSorted(byCall)) {
-    for (let earlier = returned[returnedCount]; earlier && earlier.returnMs < later.callMs; ) {
+    for (let earlier = returned[returnedCount]; earlier && earlier.returnMs < later.callMs;) {
       const { input, output, callMs } = earlier
       if (sign * amountOf(input) > 0 && callMs > (evidence[0]?.returnMs ?? Infinity)) {
         totalMin += sign * amountOf(input)

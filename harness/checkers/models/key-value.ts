@@ -3,8 +3,7 @@ import { countBefore } from '../sorted.ts'
 import type { CatalogModel, Model } from './model.ts'
 
 export type KeyValueInput =
-  | { readonly type: 'get' }
-  | { readonly type: 'put' | 'append'; readonly value: string }
+  { readonly type: 'get' } | { readonly type: 'put' | 'append'; readonly value: string }
 
 export function keyValue(): CatalogModel<string, KeyValueInput, unknown> {
   return {

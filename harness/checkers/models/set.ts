@@ -12,8 +12,7 @@ import { addTo } from '../sorted.ts'
 import { type CatalogModel, conflictOf, type Decision } from './model.ts'
 
 export type SetInput =
-  | { readonly type: 'add' | 'remove' | 'contains'; readonly value: unknown }
-  | { readonly type: 'read' }
+  { readonly type: 'add' | 'remove' | 'contains'; readonly value: unknown } | { readonly type: 'read' }
 
 type SetOperation = ValidOperation<SetInput>
 

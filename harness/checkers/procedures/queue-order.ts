@@ -90,7 +90,7 @@ function placeEmpty(empty: readonly Timed[], passages: readonly Passage[]): read
   )
   const occupantsOf = (fromMs: number, untilMs: number): readonly Passage[] => {
     const occupants: Passage[] = []
-    for (let atMs = fromMs; atMs <= untilMs; ) {
+    for (let atMs = fromMs; atMs <= untilMs;) {
       const occupant = lastToLeave((enteredMs) => enteredMs < atMs)
       if (!occupant || occupant.exit.callMs <= atMs) break
       occupants.push(occupant)

@@ -55,7 +55,7 @@ function versionsOf(accesses: readonly RegisterAccess[], sources: Sources): Vers
   const versions = new Map<ValueKey | undefined, Version>()
   for (const witness of accesses.filter(isCompleted)) {
     // A pending compare-and-swap whose value was read has itself read the value that it expected.
-    for (let reader: RegisterAccess | undefined = witness; reader?.reads !== undefined; ) {
+    for (let reader: RegisterAccess | undefined = witness; reader?.reads !== undefined;) {
       const source = sources.get(reader.reads)
       if (source === undefined)
         return conflictOf('a value was read that had not been written', [reader, witness])

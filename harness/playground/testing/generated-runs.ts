@@ -1,5 +1,5 @@
 /** Generates runs of the playground, with every kind of action. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { processActions, memberActions } from '../../../cluster/dashboard/protocol.ts'
 import { fieldsOfKind } from '../../../lib/faults/fault.ts'
 import { version } from '../../../lib/platform/version.ts'

@@ -1,7 +1,7 @@
 import { execFile, spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
 import { resources, startCluster } from '../../../cli/exports/index.ts'
 import { createNodeFiles } from '../../../lib/platform/node/files.ts'
@@ -125,7 +125,7 @@ t.test('a fault outlasts an overlapping one, and one that hits nothing warns', a
 t.test('the API loses no write under generated faults of machines, which all end', async (t) => {
   const maps = cluster.client.resource(resources.configMaps, 'default')
   const schedules = faults({ targets: ['n1', 'n2', 'n3'], timeMs: 2000 })
-  for (const schedule of fc.sample(schedules, { seed: 1, numRuns: 3 })) {
+  for (const schedule of await fc.sample(schedules, { seed: 1, numRuns: 3 })) {
     const history = recorder(cluster, { runsDir })
     const write = () => history.write('c1', (name) => maps.create({ metadata: { name } }))
     await history.run(schedule, [write])

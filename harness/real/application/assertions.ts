@@ -1,5 +1,5 @@
 /** The assertions of `skedia/testing`, which turn a verdict into what a test runner and fast-check expect. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { trusted } from '../../../lib/api/meta/json.ts'
 import { propertiesOf } from '../../../lib/platform/narrowing.ts'
 import { warn, warnOfUnknownOptions } from '../../../lib/platform/node/warnings.ts'

@@ -3,7 +3,7 @@
  */
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { resources, startCluster } from '../../../cli/exports/index.ts'
 import {
@@ -104,7 +104,7 @@ t.test('a pod can be deleted while it is killed, and its successor is not held d
 })
 
 t.test('generated schedules kill pods both for a while and with a restart at once', async (t) => {
-  const schedules = fc.sample(faults({ targets: app.targets.pods, kinds: ['kill'] }), {
+  const schedules = await fc.sample(faults({ targets: app.targets.pods, kinds: ['kill'] }), {
     seed: 1,
     numRuns: 100,
   })

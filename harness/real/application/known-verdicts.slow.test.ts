@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { deepStrictEqual, match, notStrictEqual, ok, strictEqual } from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { resources, startCluster } from '../../../cli/exports/index.ts'
 import {
@@ -369,7 +369,7 @@ t.test(
   { timeout },
   async () => {
     const sequences = fc.array(steps, { minLength: 3, maxLength: 5 })
-    const property = fc.asyncProperty(installations, sequences, async (installation, sequence) => {
+    const property = fc.property(installations, sequences, async (installation, sequence) => {
       const { cluster, targets, run, exposing, changeSetting, requireTrueTargets, requireNamed } =
         await install(installation)
       try {
@@ -386,7 +386,7 @@ t.test(
                 ...(targets.nodes.length < 2 && { kinds: ['power-off', 'pause', 'isolate'] }),
               }),
             )
-            const schedule = defined(fc.sample(schedules, { seed, numRuns: 1 })[0], 'a schedule')
+            const schedule = defined((await fc.sample(schedules, { seed, numRuns: 1 }))[0], 'a schedule')
             requireHeld(
               await run(
                 driver,
@@ -409,7 +409,6 @@ t.test(
     await fc.assert(property, {
       numRuns: runs(4),
       endOnFailure: true,
-      includeErrorInReport: true,
     })
   },
 )

@@ -283,7 +283,7 @@ export class PodObserver {
     signal.addEventListener('abort', cancel)
     try {
       if (status !== 200) throw new Error(`the apiserver responded with ${status}`)
-      for (let partial = '', hasEnded = false; !hasEnded && !signal.aborted; ) {
+      for (let partial = '', hasEnded = false; !hasEnded && !signal.aborted;) {
         const chunk = await body.read()
         signal.throwIfAborted()
         hasEnded = chunk === undefined

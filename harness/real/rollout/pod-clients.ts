@@ -4,7 +4,6 @@ import { basename } from 'node:path'
 import { pathOf } from '../../../cluster/library/manifests.ts'
 import type { EnvVarSource } from '../../../lib/api/types.ts'
 import { messageOf } from '../../../lib/platform/assert.ts'
-import { type Deferred, deferred } from '../../../lib/platform/async/deferred.ts'
 import { untilAborted } from '../../../lib/platform/async/signals.ts'
 import { keptConnectionClients, newConnectionsClient } from '../../checkers/steps/step-record.ts'
 import { ClientMistake } from '../application/client-results.ts'
@@ -111,7 +110,7 @@ export async function startCommandClient(
     files: new Map(paths.map((path) => [basename(path), contentOf(path)])),
   })
   /** By value. Each resolves with the command's error, if it has one. */
-  const pending = new Map<string, Deferred<string | undefined>>()
+  const pending = new Map<string, PromiseWithResolvers<string | undefined>>()
   const onLine = (line: string): void => {
     const [value = '', code, ...output] = line.split(' ')
     pending.get(value)?.resolve(code === '0' ? undefined : output.join(' ') || `exit code ${code}`)
@@ -122,7 +121,7 @@ export async function startCommandClient(
     ...program,
     write: async (value, signal) => {
       program.requireRunning()
-      const result = deferred<string | undefined>()
+      const result = Promise.withResolvers<string | undefined>()
       pending.set(value, result)
       const done = Promise.all([result.promise, program.send(value)])
       const [error] = await untilAborted(done, signal).finally(() => pending.delete(value))

@@ -1,7 +1,7 @@
 /** Steps and roles in virtual time. The clients are functions, and a label marks the primary. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
 import { startCluster } from '../../../cluster/library/start-cluster.ts'
 import { nodes } from '../../../lib/api/core/node.ts'
@@ -171,7 +171,7 @@ t.test('generated schedules have roles and planned disruptions', async (t) => {
     targets: ['primary', 'node/secondary'],
     kinds: ['delete', 'drain', 'kill', 'power-off'] as const,
   }
-  const schedules = fc.sample(targetedSchedules({ ...options, timeMs: 10_000, countMax: 3 }), {
+  const schedules = await fc.sample(targetedSchedules({ ...options, timeMs: 10_000, countMax: 3 }), {
     seed: 1,
     numRuns: 50,
   })

@@ -1,5 +1,5 @@
 /** The scenario of a layer that consists of user actions, faults and settings with a few values each. */
-import fc from 'fast-check'
+import { draw } from '../../../lib/faults/run-arbitrary.ts'
 import { pick, type Random } from '../../../lib/platform/random.ts'
 import { type ScheduleOptions, schedules } from '../../../lib/faults/arbitraries.ts'
 import type { Schedule } from '../../../lib/faults/fault.ts'
@@ -42,7 +42,7 @@ export function defaultScenarioSettings<C extends Choices>(choices: C): Settings
 }
 
 export function sampleSchedule(options: ScheduleOptions, random: Random): Schedule {
-  return fc.sample(schedules(options), { seed: random.int(2 ** 31), numRuns: 1 }).flat()
+  return draw(schedules(options), random.int(2 ** 31)).flat()
 }
 
 /** The parts of a layer that follow from the form of its scenarios. */

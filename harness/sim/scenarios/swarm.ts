@@ -2,7 +2,7 @@
  * Generates a scenario from a seed: cluster size, load and limits. Most limits are far below the defaults, so
  * that snapshots, segment rotation, full windows and compactions occur within seconds.
  */
-import fc from 'fast-check'
+import { draw } from '../../../lib/faults/run-arbitrary.ts'
 import { pick, seededRandom } from '../../../lib/platform/random.ts'
 import { type ScheduleOptions, schedules } from '../../../lib/faults/arbitraries.ts'
 import type { Schedule } from '../../../lib/faults/fault.ts'
@@ -44,7 +44,7 @@ export function generateScenario(
 
 export function drawSchedule(seed: bigint, options: ScheduleOptions): Schedule {
   const random = seededRandom(seed).fork('schedule')
-  return fc.sample(schedules(options), { seed: random.int(2 ** 31), numRuns: 1 }).flat()
+  return draw(schedules(options), random.int(2 ** 31)).flat()
 }
 
 function drawSettings(scope: ScenarioScope, seed: bigint): StoreScenario['settings'] {

@@ -1,7 +1,6 @@
 /** Builds a temporary copy of the simulation worker with some files replaced. */
 import { readFileSync } from 'node:fs'
 import { basename, relative } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { build, type Plugin } from 'esbuild'
 
 export interface SourcePatch {
@@ -57,16 +56,13 @@ export async function buildWorker(
   directory: string,
   entry: string = 'harness/sim/worker.ts',
 ): Promise<{ script: string; unused: readonly string[] }> {
-  const { readRewritten }: { readRewritten: (path: string, text?: string) => string } = await import(
-    pathToFileURL('tools/object-spread.mjs').href
-  )
   const replace: Plugin = {
     name: 'replace',
     setup: (builder) =>
-      builder.onLoad({ filter: /\.ts$/ }, ({ path }) => ({
-        contents: readRewritten(path, sources.get(relative('.', path))),
-        loader: 'ts',
-      })),
+      builder.onLoad({ filter: /\.ts$/ }, ({ path }) => {
+        const contents = sources.get(relative('.', path))
+        return contents === undefined ? undefined : { contents, loader: 'ts' }
+      }),
   }
   const { metafile } = await build({
     entryPoints: [entry],

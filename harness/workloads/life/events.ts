@@ -1,5 +1,6 @@
 /** Generates the events of a cluster's life, which are faults of `lib/faults/fault.ts`, in rounds. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
+import { draw } from '../../../lib/faults/run-arbitrary.ts'
 import { singleFaults } from '../../../lib/faults/arbitraries.ts'
 import type { Fault, FaultKind } from '../../../lib/faults/fault.ts'
 import { isDefined } from '../../../lib/platform/narrowing.ts'
@@ -98,9 +99,7 @@ export function sampleEvents(
     { weight: mix === 'commands' ? 1 : 0, arbitrary: forks },
     { weight: mix === 'life' ? 4 : 0, arbitrary: cutsAfterStoring },
   ]
-  return fc
-    .sample(fc.noBias(fc.oneof({ weight: 12, arbitrary: round }, ...scripted)), { seed, numRuns: rounds })
-    .flat(2)
+  return draw(fc.oneof({ weight: 12, arbitrary: round }, ...scripted), seed, rounds).flat(2)
 }
 
 /**

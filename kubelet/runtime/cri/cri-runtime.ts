@@ -89,7 +89,7 @@ export class CriRuntime implements RemoteRuntime {
     files.makeDirectory(this.#terminationFile(''), { mode: 0o700 })
     await this.#relist()
     this.#tasks.run('relist', async (signal) => {
-      for (let isDown = false; ; ) {
+      for (let isDown = false; ;) {
         await sleep(clock, relistMs, signal)
         try {
           await this.#relist()

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../platform/testing/runs.ts'
 import { CronError, nextCronTime, parseCron } from './cron-schedule.ts'
@@ -63,7 +63,7 @@ for (const [after, schedule, expected] of [
   })
 }
 
-t.test('the next run is the first matching local time, including across DST transitions', (t) => {
+t.test('the next run is the first matching local time, including across DST transitions', async (t) => {
   const zones = ['UTC', 'America/New_York', 'Australia/Lord_Howe', 'America/Sao_Paulo', 'Asia/Kolkata']
   const fields = fc.record({
     minute: fc.constantFrom('*/20', '0', '30', '50'),
@@ -78,21 +78,22 @@ t.test('the next run is the first matching local time, including across DST tran
     '2017-02-18T22:00Z',
   ]
   const time = fc.tuple(fc.constantFrom(...starts), fc.integer({ min: 0, max: 100 }))
-  fc.assert(
-    fc.property(fc.constantFrom(...zones), fields, time, (name, { minute, hour }, [start, steps]) => {
-      const schedule = parseCron(`${minute} ${hour} * * *`)
-      const offsetAt = zone(name)
-      const afterMs = Date.parse(start) + steps * 600_000
-      const found = nextCronTime(schedule, afterMs, offsetAt)
-      if (schedule.kind !== 'fields') throw new Error('fields')
-      let ms = afterMs + 600_000
-      for (; ms < afterMs + 3 * 86_400_000; ms += 600_000) {
-        const local = new Date(ms + offsetAt(ms))
-        if (schedule.minutes.has(local.getUTCMinutes()) && schedule.hours.has(local.getUTCHours())) break
-      }
-      if (found !== ms) throw new Error(`${found} instead of ${ms}`)
-    }),
-    { numRuns: runs(100) },
+  await t.resolves(
+    fc.assert(
+      fc.property(fc.constantFrom(...zones), fields, time, (name, { minute, hour }, [start, steps]) => {
+        const schedule = parseCron(`${minute} ${hour} * * *`)
+        const offsetAt = zone(name)
+        const afterMs = Date.parse(start) + steps * 600_000
+        const found = nextCronTime(schedule, afterMs, offsetAt)
+        if (schedule.kind !== 'fields') throw new Error('fields')
+        let ms = afterMs + 600_000
+        for (; ms < afterMs + 3 * 86_400_000; ms += 600_000) {
+          const local = new Date(ms + offsetAt(ms))
+          if (schedule.minutes.has(local.getUTCMinutes()) && schedule.hours.has(local.getUTCHours())) break
+        }
+        if (found !== ms) throw new Error(`${found} instead of ${ms}`)
+      }),
+      { numRuns: runs(100) },
+    ),
   )
-  t.end()
 })

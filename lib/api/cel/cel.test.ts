@@ -247,7 +247,7 @@ t.test('the authorizer receives all request attributes', async (t) => {
 })
 
 void t.test('a corrupted expression either evaluates or fails with a CEL error', async (t) => {
-  const refused = checkDamagedInput({
+  const refused = await checkDamagedInput({
     samples: trueExpressions
       .trim()
       .split('\n')

@@ -99,15 +99,7 @@ export function formatDuration({ nanos }: Duration): string {
 }
 
 export type TimePart =
-  | 'year'
-  | 'month'
-  | 'day'
-  | 'weekday'
-  | 'dayOfYear'
-  | 'hour'
-  | 'minute'
-  | 'second'
-  | 'ms'
+  'year' | 'month' | 'day' | 'weekday' | 'dayOfYear' | 'hour' | 'minute' | 'second' | 'ms'
 
 /** The offset of a zone, given as `+05:30` or an IANA name. Returns undefined for an unknown zone. */
 function zoneOffsetMs(ms: number, zone: string): number | undefined {

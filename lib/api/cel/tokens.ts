@@ -90,7 +90,7 @@ function unescaped({ body, isBytes, isRaw, position }: Quoted): LiteralValue {
     if (isBytes) bytes.push(...new TextEncoder().encode(plain))
     else text += plain
   }
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     if (isRaw || body[at] !== '\\') {
       const plain = String.fromCodePoint(body.codePointAt(at) ?? 0)
       add(plain)

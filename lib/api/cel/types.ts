@@ -38,16 +38,7 @@ export interface OpaqueType {
 }
 
 export type SimpleKind =
-  | 'dyn'
-  | 'bool'
-  | 'int'
-  | 'uint'
-  | 'double'
-  | 'string'
-  | 'bytes'
-  | 'null_type'
-  | 'timestamp'
-  | 'duration'
+  'dyn' | 'bool' | 'int' | 'uint' | 'double' | 'string' | 'bytes' | 'null_type' | 'timestamp' | 'duration'
 
 export type CelType =
   | { readonly kind: SimpleKind }

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../platform/testing/runs.ts'
 import { kubectlBodies } from '../testing/kubectl-bodies.ts'
@@ -281,7 +281,7 @@ const anyJson = fc.letrec((tie) => ({
   ),
 })).value
 
-void t.test('arbitrary JSON either decodes idempotently or fails with 400', (t) => {
+void t.test('arbitrary JSON either decodes idempotently or fails with 400', async (t) => {
   const property = fc.property(anyJson, fc.constantFrom(deployment, pod), (value, gvk) => {
     const text = JSON.stringify(value)
     try {
@@ -291,8 +291,7 @@ void t.test('arbitrary JSON either decodes idempotently or fails with 400', (t) 
       return error instanceof ApiError && error.code === 400
     }
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: runs(500) }))
-  t.end()
+  await t.resolves(fc.assert(property, { numRuns: runs(500) }))
 })
 
 void t.test('the nesting limit is enforced before processing, in JSON and YAML', (t) => {

@@ -30,7 +30,7 @@ for (const mediaType of apiMediaTypes) {
   void t.test(
     `a corrupted ${mediaType} body either fails with 400 or yields a servable object`,
     async (t) => {
-      const refused = checkDamagedInput({
+      const refused = await checkDamagedInput({
         samples: [encode(pod, mediaType)],
         parse: (bytes) =>
           encode(

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { decode, encode, jsonMediaType, apiMediaTypes, parseJson } from './codec.ts'
 import { int64Max, int64Min } from './int64.ts'
@@ -16,7 +16,7 @@ void t.test('every int64 round-trips in every media type', async (t) => {
     return stringifyJson(object['spec']) === spec && deepEqual(object, sent)
   }
   const property = fc.property(fc.bigInt(int64Min, int64Max), fc.constantFrom(...apiMediaTypes), survives)
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 500 }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 500 }))
 })
 
 void t.test('a large integer does not affect the rest of the document', async (t) => {
@@ -24,7 +24,7 @@ void t.test('a large integer does not affect the rest of the document', async (t
     const text = `{"__proto__":9007199254740993,"a\\":9007199254740993":${json}}`
     return stringifyJson(parseJsonText(text)) === text
   }
-  t.doesNotThrow(() => fc.assert(fc.property(fc.json(), survives), { seed: 1, numRuns: 500 }))
+  await t.resolves(fc.assert(fc.property(fc.json(), survives), { seed: 1, numRuns: 500 }))
   t.notOk(deepEqual(parseJsonText('9007199254740993'), parseJsonText('9007199254740992')))
 })
 

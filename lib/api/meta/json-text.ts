@@ -2,6 +2,7 @@
  * Variants of `JSON.parse` and `JSON.stringify` that keep every int64 exact. They call the native functions
  * and do extra work only if a large integer is present.
  */
+import { defined } from '../../platform/assert.ts'
 import { Int64, jsonInteger } from './int64.ts'
 import { isArray, isObject } from './json.ts'
 
@@ -9,7 +10,6 @@ import { isArray, isObject } from './json.ts'
 const sixteenDigits = new RegExp('\\d'.repeat(16))
 const largeInteger = /(?:^|[:,[])\s*-?\d{16}/
 const floatLiteral = /[:,[]\s*-?\d+[.eE][\d.eE+-]*\s*[,}\]]/
-const stringOrNumber = /"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d[\d.eE+-]*)/g
 
 /** @throws SyntaxError */
 export function parseJsonText(text: string): unknown {
@@ -34,17 +34,9 @@ export function mayContainFloat(text: string): boolean {
 
 /** Parses JSON, with `read` converting each number literal. @throws SyntaxError */
 export function parseWith(text: string, read: (literal: string) => unknown): unknown {
-  // Node 20 gives a reviver no source text, so a second parse, with all numbers quoted, supplies it.
-  const merge = (value: unknown, literals: unknown): unknown => {
-    if (typeof value === 'number') return read(String(literals))
-    if (isArray(value) && isArray(literals)) return value.map((item, index) => merge(item, literals[index]))
-    if (!isObject(value) || !isObject(literals)) return value
-    const fields: Record<string, unknown> = value
-    for (const key of Object.keys(fields)) fields[key] = merge(fields[key], literals[key])
-    return fields
-  }
-  const quote = (token: string, number?: string) => (number === undefined ? token : `"${number}"`)
-  return merge(JSON.parse(text), JSON.parse(text.replace(stringOrNumber, quote)))
+  return JSON.parse(text, (_key, value: unknown, context?: { source?: string }) =>
+    typeof value === 'number' ? read(defined(context?.source, 'the text of a number')) : value,
+  )
 }
 
 export function stringifyJson(value: unknown): string {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../platform/testing/runs.ts'
 import { kindCatalog } from '../catalog.ts'
@@ -18,33 +18,31 @@ const others = [
   { group: 'meta.k8s.io', version: 'v1', kind: 'PartialObjectMetadataList' },
 ]
 
-void t.test('every kind round-trips through protobuf and the JSON decoder', (t) => {
+void t.test('every kind round-trips through protobuf and the JSON decoder', async (t) => {
   for (const gvk of [...kindCatalog, ...others]) {
     const definition = definitionByGvk(gvk)
     if (definition === undefined) {
       t.fail(`no definition of ${gvk.kind}`)
       continue
     }
-    t.doesNotThrow(
-      () =>
-        fc.assert(
-          fc.property(definitionArbitrary(definition), (object) => {
-            const bytes = encodeApiMessage(object, definition)
-            if (!deepEqual(decodeApiMessage(bytes, definition), object)) return false
-            const copy = deepClone(object)
-            return decodeFields(copy, definition).length === 0 && deepEqual(copy, object)
-          }),
-          { numRuns: runs(40) },
-        ),
+    await t.resolves(
+      fc.assert(
+        fc.property(definitionArbitrary(definition), (object) => {
+          const bytes = encodeApiMessage(object, definition)
+          if (!deepEqual(decodeApiMessage(bytes, definition), object)) return false
+          const copy = deepClone(object)
+          return decodeFields(copy, definition).length === 0 && deepEqual(copy, object)
+        }),
+        { numRuns: runs(40) },
+      ),
       `${gvk.group}/${gvk.version} ${gvk.kind}`,
     )
   }
-  t.end()
 })
 
-void t.test('truncated or corrupted input either decodes or fails cleanly', (t) => {
+void t.test('truncated or corrupted input either decodes or fails cleanly', async (t) => {
   const definition = schemaDefinitionOf('io.k8s.api.core.v1.Pod')
-  fc.assert(
+  await fc.assert(
     fc.property(definitionArbitrary(definition), fc.nat(), fc.nat({ max: 255 }), (object, offset, byte) => {
       const bytes = encodeApiMessage(object, definition).slice()
       if (bytes.length === 0) return true
@@ -61,7 +59,6 @@ void t.test('truncated or corrupted input either decodes or fails cleanly', (t) 
     { numRuns: runs(100) },
   )
   t.pass('the property holds')
-  t.end()
 })
 
 void t.test('an envelope records the type of its content', (t) => {

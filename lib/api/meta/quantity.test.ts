@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../platform/testing/runs.ts'
 import {
@@ -61,8 +61,8 @@ const quantity = fc
 
 void t.test(
   'addition is commutative, subtraction inverts it, and comparison agrees with subtraction',
-  (t) => {
-    fc.assert(
+  async (t) => {
+    await fc.assert(
       fc.property(quantity, quantity, (a, b) => {
         const isCommutative = addQuantities(a, b).nano === addQuantities(b, a).nano
         const isUndone = subtractQuantities(addQuantities(a, b), b).nano === a.nano
@@ -72,12 +72,11 @@ void t.test(
       { numRuns: runs(100) },
     )
     t.pass('the property holds')
-    t.end()
   },
 )
 
-void t.test('canonicalization preserves the value and is idempotent', (t) => {
-  fc.assert(
+void t.test('canonicalization preserves the value and is idempotent', async (t) => {
+  await fc.assert(
     fc.property(quantity, (a) => {
       const text = formatQuantity(a)
       const again = parseQuantity(text)
@@ -90,5 +89,4 @@ void t.test('canonicalization preserves the value and is idempotent', (t) => {
     { numRuns: runs(100) },
   )
   t.pass('the property holds')
-  t.end()
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../platform/testing/runs.ts'
 import { fieldSelectorProblem, matchesFields, parseFieldSelector } from './field-selector.ts'
@@ -106,8 +106,8 @@ const requirement = fc.oneof(
 const selectorText = fc.array(requirement, { maxLength: 4 }).map((parts) => parts.join(','))
 const labels = fc.dictionary(key, value)
 
-void t.test('formatting and parsing a selector preserves its meaning', (t) => {
-  fc.assert(
+void t.test('formatting and parsing a selector preserves its meaning', async (t) => {
+  await fc.assert(
     fc.property(selectorText, labels, (text, given) => {
       const selector = parseLabelSelector(text)
       const again = parseLabelSelector(formatSelector(selector))
@@ -119,16 +119,14 @@ void t.test('formatting and parsing a selector preserves its meaning', (t) => {
     { numRuns: runs(100) },
   )
   t.pass('the property holds')
-  t.end()
 })
 
-void t.test('a selector built from labels matches those labels and any superset', (t) => {
-  fc.assert(
+void t.test('a selector built from labels matches those labels and any superset', async (t) => {
+  await fc.assert(
     fc.property(labels, labels, (own, more) => matchesLabels(selectorFromLabels(own), { ...more, ...own })),
     { numRuns: runs(100) },
   )
   t.pass('the property holds')
-  t.end()
 })
 
 void t.test('field selectors compare strings and support escapes', (t) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { stringifyJson } from './json-text.ts'
 import { formatYaml, parseYaml, parseYamlDocuments } from './yaml.ts'
@@ -59,5 +59,5 @@ void t.test('a string that looks like another type survives a round trip', async
   const text = fc.string({ unit: fc.constantFrom(...'0018oxXbe_.:+-yN~'.split('')), maxLength: 5 })
   const survives = (value: string) =>
     asJson(formatYaml({ [value]: value })) === JSON.stringify({ [value]: value })
-  t.doesNotThrow(() => fc.assert(fc.property(text, survives), { seed: 1, numRuns: 1000 }))
+  await t.resolves(fc.assert(fc.property(text, survives), { seed: 1, numRuns: 1000 }))
 })

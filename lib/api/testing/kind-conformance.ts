@@ -2,7 +2,7 @@
  * Contract tests for every kind in the catalog. Defaulting is idempotent, the defaulted minimal object is
  * valid and round-trips in every encoding, and columns and selectable fields never throw.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Test } from 'tap'
 import { defaultFeatures } from '../features.ts'
 import type { Kind, KubeObject } from '../kind.ts'
@@ -76,7 +76,7 @@ function touchAll(kind: Kind, object: KubeObject): void {
  * Clients can send any schema-valid object, so no function may throw on one and defaulting must be
  * idempotent.
  */
-function checkAnything(t: Test, kind: Kind, definition: Definition): void {
+async function checkAnything(t: Test, kind: Kind, definition: Definition): Promise<void> {
   const body = definitionArbitrary(definition)
   const property = fc.property(body, body, (a, b) => {
     const type = { apiVersion: apiVersionOf(kind), kind: kind.kind }
@@ -90,14 +90,14 @@ function checkAnything(t: Test, kind: Kind, definition: Definition): void {
     touchAll(kind, changed)
     return deepEqual(kind.setDefaults(changed), changed)
   })
-  t.doesNotThrow(
-    () => fc.assert(property, { numRuns: runsPerKind }),
+  await t.resolves(
+    fc.assert(property, { numRuns: runsPerKind }),
     'no schema-valid object causes an exception',
   )
 }
 
 /** Runs the contract tests for one kind. */
-export function checkKind(t: Test, kind: Kind): void {
+export async function checkKind(t: Test, kind: Kind): Promise<void> {
   const definition = findDefinition(kind.definition)
   t.ok(definition !== undefined, 'its definition is in the schema table')
   t.equal(definitionByGvk(kind)?.name, kind.definition, 'its definition is found by group, version and kind')
@@ -106,5 +106,5 @@ export function checkKind(t: Test, kind: Kind): void {
   checkDefaults(t, kind)
   checkEncodings(t, kind)
   checkTables(t, kind)
-  if (definition !== undefined) checkAnything(t, kind, definition)
+  if (definition !== undefined) await checkAnything(t, kind, definition)
 }

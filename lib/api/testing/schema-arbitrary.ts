@@ -4,7 +4,7 @@
  * Values are already normalized (no empty lists, canonical quantities), so tests can compare them directly.
  * Recursive definitions are limited to a few levels.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Definition, FieldSchema, TypeSchema } from '../meta/schema.ts'
 import { schemaDefinitionOf } from '../meta/schema.ts'
 

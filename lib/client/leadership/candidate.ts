@@ -38,8 +38,7 @@ export interface SeenLease {
 
 /** `mode`: whether the term's writes are conditional on it. */
 export type FencingMode =
-  | { readonly kind: 'fenced'; readonly sinceMs: number }
-  | { readonly kind: 'unfenced' }
+  { readonly kind: 'fenced'; readonly sinceMs: number } | { readonly kind: 'unfenced' }
 
 /** A term that this process has begun, or has tried to begin. */
 export interface OwnTerm {

@@ -9,7 +9,6 @@
 import { assert, defined } from '../../platform/assert.ts'
 import { livenessClock, type Timer } from '../../platform/clock.ts'
 import { sometimes } from '../../platform/instrumentation/coverage.ts'
-import { deferred } from '../../platform/async/deferred.ts'
 import { untilAborted } from '../../platform/async/signals.ts'
 import { TaskGroup } from '../../platform/async/tasks.ts'
 import type { ComponentClient } from '../api-client.ts'
@@ -106,7 +105,7 @@ export class NextTerm {
   readonly tasks: TaskGroup
   /** Once the term has begun, an informer that has synced includes every write of the earlier terms. */
   readonly informers: Informers
-  readonly #begun = deferred<LeaderTerm>()
+  readonly #begun = Promise.withResolvers<LeaderTerm>()
   #term: LeaderTerm | undefined
 
   constructor(platform: ElectionPlatform, client: ComponentClient) {

@@ -50,7 +50,7 @@ export async function awaitSuspicion(
     const isBusy = record.renewsWithinMs >= (lease?.spec?.leaseDurationSeconds ?? 0) * 1000
     const needed = record.isDisconnected && !isBusy ? rounds.disconnected : rounds.overdue
     let fastReads = 0
-    for (let round = 0; round < needed && !(record.isAsked && fastReads === rounds.asked); ) {
+    for (let round = 0; round < needed && !(record.isAsked && fastReads === rounds.asked);) {
       await view.wait(Math.min(stretchMs(roundMs, clock.slowdown()), roundMsMax), signal, hasChanged)
       if (hasChanged()) break
       if (round === 0 && !signal.aborted) onFirstRead()

@@ -1,5 +1,5 @@
 import { deepStrictEqual } from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { targetedSchedules } from '../arbitraries.ts'
@@ -60,7 +60,7 @@ function setUp() {
 
 t.test('a change that fails at any step is undone, and the advice ends every fault', async (t) => {
   const steps = fc.constantFrom('prepare', 'apply', 'settle')
-  const property = fc.asyncProperty(schedules, schedules, steps, async (first, second, broken) => {
+  const property = fc.property(schedules, schedules, steps, async (first, second, broken) => {
     const { cluster, faults, healthy, scheduled } = setUp()
     await scheduled.begin([...first, { kind: 'pause', target: 'm3' }])
     const before = [faults.list(), cluster.apply, cluster.settle]

@@ -4,7 +4,6 @@
  */
 import { type Clock, sleep, withDeadline } from '../../platform/clock.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { deferred } from '../../platform/async/deferred.ts'
 import { toHex } from '../../platform/encoding/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { untilAborted } from '../../platform/async/signals.ts'
@@ -49,7 +48,7 @@ export class ProgressProbe {
   readonly #clients = new Map<number, ProbeClient>()
   readonly #core: string
   /** The `sinceMs` of the latest call of `awaitProgress`, and a promise that its next call resolves. */
-  #demand = { sinceMs: 0, next: deferred() }
+  #demand = { sinceMs: 0, next: Promise.withResolvers<void>() }
   #hasBound = false
   #lostWrites = 0
 
@@ -88,7 +87,7 @@ export class ProgressProbe {
    */
   async awaitProgress(sinceMs: number, timeoutMs: number, parent?: AbortSignal): Promise<readonly WorkGap[]> {
     this.#demand.next.resolve()
-    this.#demand = { sinceMs, next: deferred() }
+    this.#demand = { sinceMs, next: Promise.withResolvers<void>() }
     const stalled = () => this.gaps(sinceMs).filter(({ resumedMs }) => resumedMs === undefined)
     await withDeadline(
       { clock: this.#clock, timeoutMs, parent, attempted: 'wait for progress' },

@@ -1,13 +1,12 @@
 import t from 'tap'
 import { sleep } from '../../platform/clock.ts'
-import { deferred } from '../../platform/async/deferred.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { waitForWrites, WriteProbe } from './write-probe.ts'
 
 t.test('the probe backs off while nothing is acknowledged, and resumes its rate afterwards', async (t) => {
   const world = new SimWorld(1n)
   const { clock } = world.startProcess({ name: 'cli', machine: world.machine('cli') }).platform
-  const recovery = deferred()
+  const recovery = Promise.withResolvers<void>()
   const probe = new WriteProbe(clock, { inFlightMax: 16, backoffAfter: 4 }, () => recovery.promise)
   probe.start()
   await world.run(1_000)

@@ -1,6 +1,6 @@
 /**
- * Functions for abort signals. Do not use `AbortSignal.any`: on Node 20 a long-lived signal retains every
- * signal derived from it.
+ * Functions for abort signals. Do not use `AbortSignal.any`: a long-lived signal retains every signal
+ * derived from it that still has a listener.
  */
 import { setMaxListeners } from 'node:events'
 

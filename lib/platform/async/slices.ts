@@ -67,7 +67,7 @@ export function* sortInSlices<T extends object>(
   const left = yield* sortInSlices(items.slice(0, middle), compare, slice)
   const right = yield* sortInSlices(items.slice(middle), compare, slice)
   const merged: T[] = []
-  for (let fromLeft = 0, fromRight = 0; ; ) {
+  for (let fromLeft = 0, fromRight = 0; ;) {
     const a = left[fromLeft]
     const b = right[fromRight]
     if (a === undefined || b === undefined) return merged.concat(left.slice(fromLeft), right.slice(fromRight))

@@ -31,7 +31,7 @@ export class DerError extends Error {
 /** Parses consecutive elements. @throws DerError */
 export function derElements(bytes: Uint8Array): readonly DerElement[] {
   const elements: DerElement[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const element = elementAt(bytes, at)
     elements.push(element)
     at += element.bytes.length

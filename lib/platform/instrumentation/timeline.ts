@@ -5,13 +5,7 @@
 
 /** What a request has been doing in the apiserver since its previous mark. */
 export type RequestStage =
-  | 'queueing'
-  | 'authentication'
-  | 'decoding'
-  | 'validation'
-  | 'admission'
-  | 'encoding'
-  | 'store'
+  'queueing' | 'authentication' | 'decoding' | 'validation' | 'admission' | 'encoding' | 'store'
 
 /**
  * Records the end of a stage of one request. For the stage `store`, pass the revision that was written, if

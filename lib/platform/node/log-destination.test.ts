@@ -1,14 +1,13 @@
 import { execFileSync } from 'node:child_process'
 import { closeSync, createReadStream, openSync, readFileSync } from 'node:fs'
 import t from 'tap'
-import { deferred } from '../async/deferred.ts'
 import { fileDestination } from './log-destination.ts'
 
 void t.test('a log that blocks loses lines and counts them, while the process goes on', async (t) => {
   const path = `${t.testdir()}/pipe`
   execFileSync('mkfifo', [path])
   const descriptor = openSync(path, 'r+')
-  const loss = deferred<number>()
+  const loss = Promise.withResolvers<number>()
   const destination = fileDestination(descriptor, loss.resolve)
   for (let count = 0; count < 3000; count += 1) destination.write(`${'x'.repeat(999)}\n`)
   const lost = await loss.promise

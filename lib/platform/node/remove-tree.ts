@@ -1,6 +1,6 @@
 /**
- * Recursive deletion that never crosses a Linux mount point. `fs.rmSync` descends into mounts on Node 23 and
- * later, and comparing device numbers (`rm --one-file-system`) misses bind mounts.
+ * Recursive deletion that never crosses a Linux mount point. `fs.rmSync` descends into mounts, and comparing
+ * device numbers (`rm --one-file-system`) misses bind mounts.
  */
 import fs from 'node:fs'
 import { codeOf } from '../assert.ts'
@@ -14,7 +14,6 @@ import { treePath } from '../host/tree-path.ts'
 export function removeTree(directory: string, ...ids: readonly string[]): void {
   const path = treePath(directory, ...ids)
   try {
-    // Node 23 and 24 skip dangling links in `rmSync`.
     if (!fs.lstatSync(path).isDirectory()) return fs.unlinkSync(path)
     const mountInfo = fs.existsSync(mountInfoPath) ? fs.readFileSync(mountInfoPath, 'utf8') : ''
     const [mountPoint] = parseMountPoints(mountInfo, fs.realpathSync.native(path))

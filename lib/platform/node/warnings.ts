@@ -12,6 +12,9 @@ export function warn(message: string): void {
   if (emitted.size >= emittedMax) emitted.clear()
   emitted.add(message)
   process.emitWarning(message, 'SkediaWarning')
+  // tap runs tests with --no-warnings, which removes the listener that would print this.
+  if (process.env['TAP'] === '1' && process.listenerCount('warning') === 0)
+    process.stderr.write(`SkediaWarning: ${message}\n`)
 }
 
 /** For JavaScript callers, whose options no compiler checks. @returns `options` */

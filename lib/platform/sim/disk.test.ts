@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { diskConformance } from '../testing/disk.conformance.ts'
 import { runs } from '../testing/runs.ts'
@@ -12,7 +12,7 @@ diskConformance('the simulated disk', () => {
 
 t.test('a power loss keeps synced data and a subset of unsynced writes', async (t) => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.bigInt({ min: 1n, max: 1n << 40n }),
       fc.array(fc.record({ byte: fc.integer({ min: 1, max: 255 }), sync: fc.boolean() }), { maxLength: 20 }),
       async (seed, writes) => {

@@ -90,7 +90,7 @@ const sectorBytes = 512
 
 function sectorsOf({ position, bytes }: PendingWrite): readonly PendingWrite[] {
   const sectors: PendingWrite[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + sectorBytes - ((position + at) % sectorBytes)
     sectors.push({ position: position + at, bytes: bytes.subarray(at, end) })
     at = end

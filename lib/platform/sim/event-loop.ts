@@ -176,8 +176,7 @@ export class EventLoop {
 
   /** Mixes a fact into the trace hash. */
   trace(fact: string | Uint8Array): void {
-    // On Node 20, the CRC of some empty buffers is 0 whatever came before, which would reset the hash.
-    if (fact.length > 0) this.#hash = crc32(fact, this.#hash)
+    this.#hash = crc32(fact, this.#hash)
   }
 
   schedule(options: {

@@ -2,7 +2,7 @@
  * A property test for parsers: given corrupted input, they must return or reject it in bounded time and
  * memory.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 /**
  * The CPU limit for one input. It is far above what a parser needs for a few kilobytes, and far below what a
@@ -45,7 +45,12 @@ function damaged(
 }
 
 /** @returns how many inputs were refused @throws with the shrunk damage that broke the parser */
-export function checkDamagedInput({ samples, parse, isRefusal, runs = 1_500 }: DamageTest): number {
+export async function checkDamagedInput({
+  samples,
+  parse,
+  isRefusal,
+  runs = 1_500,
+}: DamageTest): Promise<number> {
   for (const sample of samples) parse(Buffer.from(sample))
   let refused = 0
   const property = fc.property(
@@ -67,7 +72,7 @@ export function checkDamagedInput({ samples, parse, isRefusal, runs = 1_500 }: D
         throw new Error(`parsing ${input.length} bytes took ${cpuMs} ms of CPU time and ${growthBytes} bytes`)
     },
   )
-  fc.assert(property, { seed: 1, numRuns: runs, unbiased: true })
+  await fc.assert(property, { seed: 1, numRuns: runs, plugins: [fc.unbiased()] })
   return refused
 }
 

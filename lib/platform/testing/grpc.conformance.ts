@@ -1,6 +1,5 @@
 /** Conformance tests of gRPC and the multi-protocol client port, for every `Network` implementation. */
 import t from 'tap'
-import { deferred } from '../async/deferred.ts'
 import { type GrpcChannel, GrpcError, type GrpcHandler, type GrpcServerCall, grpcCodes } from '../grpc.ts'
 import type { NetworkUnderTest } from './network.conformance.ts'
 import type { FrameConnection, HttpHandler, ServerTls } from '../network.ts'
@@ -137,7 +136,7 @@ function unaryCalls(name: string, create: () => Promise<NetworkUnderTest>): void
 
   t.test(`${name}: a call that times out ends on both sides`, async (t) => {
     const under = await create()
-    const cancelled = deferred<void>()
+    const cancelled = Promise.withResolvers<void>()
     const { channel, close } = await serve(under, {
       grpc: (call) => {
         if (call.path === '/a.B/Echo') echo(call)
@@ -185,7 +184,7 @@ function streams(name: string, create: () => Promise<NetworkUnderTest>): void {
     })
     const stream = channel.stream('/a.B/C')
     const received: string[] = []
-    const ended = deferred<number>()
+    const ended = Promise.withResolvers<number>()
     stream.onMessage = (message) => received.push(decode(message))
     stream.onEnd = (status) => ended.resolve(status.code)
     for (const text of ['one', 'two', 'three']) stream.send(encode(text))
@@ -198,7 +197,7 @@ function streams(name: string, create: () => Promise<NetworkUnderTest>): void {
   t.test(`${name}: a cancellation is reported once, and later messages are dropped`, async (t) => {
     const under = await create()
     let cancels = 0
-    const cancelled = deferred<void>()
+    const cancelled = Promise.withResolvers<void>()
     const { channel, close } = await serve(under, {
       grpc: (call) => {
         if (call.path === '/a.B/Echo') echo(call)
@@ -239,7 +238,7 @@ function streams(name: string, create: () => Promise<NetworkUnderTest>): void {
 
   t.test(`${name}: a slow reader causes buffering at the sender, and then onDrain`, async (t) => {
     const under = await create()
-    const drained = deferred<number>()
+    const drained = Promise.withResolvers<number>()
     const big = new Uint8Array(900_000)
     const { channel, close } = await serve(under, {
       isPlain: true,
@@ -258,7 +257,7 @@ function streams(name: string, create: () => Promise<NetworkUnderTest>): void {
     })
     const stream = channel.stream('/a.B/C')
     let bytes = 0
-    const ended = deferred<void>()
+    const ended = Promise.withResolvers<void>()
     stream.onMessage = (message) => (bytes += message.length)
     stream.onEnd = () => ended.resolve()
     stream.send(encode('go'))
@@ -307,7 +306,7 @@ function connections(name: string, create: () => Promise<NetworkUnderTest>): voi
 
   t.test(`${name}: a closing server lets an open call finish`, async (t) => {
     const under = await create()
-    const arrived = deferred<GrpcServerCall>()
+    const arrived = Promise.withResolvers<GrpcServerCall>()
     const { listener, channel } = await serve(under, { grpc: (call) => arrived.resolve(call) })
     const response = channel.unary('/a.B/C', encode('x'))
     const call = await under.settle(arrived.promise)
@@ -333,7 +332,7 @@ function connections(name: string, create: () => Promise<NetworkUnderTest>): voi
       const frames = await settle(
         client.dialFrames({ address: listener.address, tls, frameBytesMax, timeoutMs: 30_000 }),
       )
-      const greeting = deferred<string>()
+      const greeting = Promise.withResolvers<string>()
       frames.onFrame = (frame) => greeting.resolve(decode(frame))
       frames.send(encode('welcome'))
       t.equal(await settle(greeting.promise), 'welcome')

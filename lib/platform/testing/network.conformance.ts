@@ -1,6 +1,5 @@
 /** Conformance tests for every `Network` implementation. */
 import t from 'tap'
-import { deferred } from '../async/deferred.ts'
 import type { Address, ByteSource, DatagramPort, HttpHandler, Network, TlsIdentity } from '../network.ts'
 import { NetworkError } from '../network.ts'
 import { readAllText } from '../async/read-all.ts'
@@ -82,7 +81,7 @@ function frames(name: string, create: () => Promise<NetworkUnderTest>): void {
 
   t.test(`${name}: closing a frame connection notifies the peer once`, async (t) => {
     const { server, client, host, identity, settle } = await create()
-    const closed = deferred<string>()
+    const closed = Promise.withResolvers<string>()
     const listener = await server.listenFrames({
       address: any(host),
       tls: identity,
@@ -209,8 +208,8 @@ function http(name: string, create: () => Promise<NetworkUnderTest>): void {
 
   t.test(`${name}: a client disconnect cancels the handler's stream and signal`, async (t) => {
     const under = await create()
-    const gone = deferred<void>()
-    const cancelled = deferred<void>()
+    const gone = Promise.withResolvers<void>()
+    const cancelled = Promise.withResolvers<void>()
     const { client, url, close } = await serve(under, {
       request: (request) => {
         request.signal.addEventListener('abort', () => gone.resolve())

@@ -2,7 +2,7 @@
  * The number of runs and the seed of property tests. `npm test` fixes the seed, so that its result depends
  * only on the commit. `--times 30` and the nightly run search with random seeds.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 
 const times = Number(process.env['SKEDIA_TEST_TIMES'] ?? 1)
 

@@ -6,7 +6,7 @@ import { deepStrictEqual } from 'node:assert'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { promisify } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { unreachable } from '../../../lib/platform/assert.ts'
 import { type Clock, sleep } from '../../../lib/platform/clock.ts'
@@ -109,7 +109,7 @@ async function observe(host: BackendHost, operations: readonly Operation[]): Pro
 
 t.test('LevelDB and the memory backend read the same under generated interleavings', async (t) => {
   const operations = fc.array(operation, { maxLength: 60, size: 'max' })
-  const property = fc.asyncProperty(operations, async (steps) => {
+  const property = fc.property(operations, async (steps) => {
     const directory = mkdtempSync(`${tmpdir()}/skedia-interleavings-`)
     try {
       const expected = await observe(new MemoryBackendHost({ clock }), steps)

@@ -526,7 +526,7 @@ class LevelBackend implements Backend {
     }
     try {
       // Prefetch the next entries on LevelDB's thread while the caller processes these.
-      for (let next = read(); ; ) {
+      for (let next = read(); ;) {
         const entries = await next
         if (entries.length === 0) return
         next = read()

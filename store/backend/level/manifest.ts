@@ -68,7 +68,7 @@ function readManifest(directory: string): { readonly path: string; readonly edit
 /** Reassembles the edits from their records, and like LevelDB ignores a torn last one. @throws RangeError */
 function* editsOf(log: Buffer): Generator<Edit> {
   let parts: Buffer[] = []
-  for (let at = 0, offset = 0; at + headerBytes <= log.length; ) {
+  for (let at = 0, offset = 0; at + headerBytes <= log.length;) {
     const left = blockBytes - (at % blockBytes)
     if (left < headerBytes) {
       at += left

@@ -109,7 +109,7 @@ class EtcdClient implements StoreClient {
     )
     if (!isPaged) return first
     const kvs: KeyValue[] = [...first.kvs]
-    for (let page = first; page.more && kvs.length < wanted; ) {
+    for (let page = first; page.more && kvs.length < wanted;) {
       const last = defined(page.kvs.at(-1), 'last key of a page')
       const rest = {
         ...request,

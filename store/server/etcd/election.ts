@@ -127,7 +127,7 @@ async function observe(context: EtcdContext, name: Uint8Array, reply: GrpcReply)
     }
     report(record, revision)
     const key = recordKey(record)
-    for (let isLeading = true; isLeading; ) {
+    for (let isLeading = true; isLeading;) {
       if (call.bufferedBytes() > highWaterBytes) await drained(call)
       const next = await recipe.untilEvent({ key, startRevision: revision + 1 }, () => true)
       revision = recordFields(next.record).modRevision

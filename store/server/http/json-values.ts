@@ -70,7 +70,7 @@ export class JsonValues {
   read(bytes: Uint8Array | undefined): readonly unknown[] {
     const text = bytes === undefined ? this.#decoder.decode() : this.#decoder.decode(bytes, { stream: true })
     const values: unknown[] = []
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       while (!this.#scan && isSpace(text[at] ?? '')) at += 1
       if (at >= text.length) break
       this.#scan ??= beginValue(text[at] ?? '')

@@ -4,7 +4,6 @@
  * responses pile up too, the connection is closed.
  */
 import type { Clock } from '../../../lib/platform/clock.ts'
-import { extend } from '../../../lib/platform/collections/extend.ts'
 import type { GrpcObserver } from '../../../lib/platform/grpc.ts'
 import type { FrameConnection } from '../../../lib/platform/network.ts'
 import type { Caller } from '../../auth/actions.ts'
@@ -169,7 +168,7 @@ export class NativeSession {
       case 'range':
       case 'arranged-range':
         return operations.kv.range(
-          extend(parseRange(message.slice(3)), { serializable: parseFlag(message[2]) }),
+          { ...parseRange(message.slice(3)), serializable: parseFlag(message[2]) },
           this.#responder(call, rangeMessage, sizeOfRange),
         )
       case 'txn':

@@ -3,7 +3,7 @@ import { ProtoReader } from '../../../lib/platform/encoding/protobuf/reader.ts'
 
 function fields<T>(message: Uint8Array, wanted: number, read: (reader: ProtoReader) => T): T[] {
   const found: T[] = []
-  for (const reader = new ProtoReader(message); !reader.isAtEnd; ) {
+  for (const reader = new ProtoReader(message); !reader.isAtEnd;) {
     const tag = reader.tag()
     if (tag >> 3 === wanted) found.push(read(reader))
     else reader.skip(tag)

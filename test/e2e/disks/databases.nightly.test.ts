@@ -2,7 +2,7 @@
  * Counts the runs in which real databases lose acknowledged writes. They share one cluster and the same
  * generated power cuts. Every schedule hits n1, which has the databases that are not replicated.
  */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { faults } from '../../../cli/exports/testing.ts'
 import { etcd, nats, postgres } from './databases.ts'
@@ -38,7 +38,7 @@ t.test('only those that do not sync lose writes, in nine runs of ten', { timeout
     schedule.some(({ target }) => target === 'node/n1'),
   )
   const losers: string[] = []
-  for (const [index, schedule] of fc.sample(schedules, { seed: 1, numRuns: 20 }).entries()) {
+  for (const [index, schedule] of (await fc.sample(schedules, { seed: 1, numRuns: 20 })).entries()) {
     const tallies = await runDatabaseTrial(cluster, all, { set: `run${index}`, schedule })
     t.comment(
       schedule.map(({ target, atMs }) => `${target} at ${atMs} ms`).join(', '),

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { buildSync } from 'esbuild'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   type ApplicationClient,
@@ -140,7 +140,7 @@ for (const kind of [
       const targets = [...app.targets.pods, ...app.targets.nodes].filter(
         (one) => kind !== 'partition' || one.startsWith('pod/'),
       )
-      for (const schedule of fc.sample(faults({ targets, kinds: [kind], timeMs: 4000 }), {
+      for (const schedule of await fc.sample(faults({ targets, kinds: [kind], timeMs: 4000 }), {
         seed: 1,
         numRuns: 2,
       })) {

@@ -4,7 +4,7 @@
  */
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t, { type Test } from 'tap'
 import { type Application, deploy, describeRun, faults, type Replica } from '../../../cli/exports/testing.ts'
 import { skipFile } from '../../../lib/platform/testing/skip.ts'
@@ -75,7 +75,7 @@ async function testTwenty(t: Test, app: Application, seed: number): Promise<void
   const schedules = fc
     .tuple(cuts, fc.option(others, { freq: 2 }))
     .map(([cut, more]) => [...cut, ...(more ?? [])])
-  for (const [round, schedule] of fc.sample(schedules, { seed, numRuns: 20 }).entries()) {
+  for (const [round, schedule] of (await fc.sample(schedules, { seed, numRuns: 20 })).entries()) {
     const mode = round % 2 === 0 ? 'EXTRA' : 'OFF'
     const run = await app.test(schedule, {
       runsDir,

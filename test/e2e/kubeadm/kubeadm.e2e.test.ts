@@ -200,7 +200,7 @@ t.test('the histograms that the usual dashboards use have samples', async (t) =>
     call('/metrics'),
     call(`http://127.0.0.1:${kubeadmPorts.storeMetrics}/metrics`),
     call(`http://127.0.0.1:${proxyPort}/metrics`),
-    get(schedulerPort, '/metrics', await tokenOf('kube-system')),
+    tokenOf('kube-system').then((token) => get(schedulerPort, '/metrics', token)),
   ])
   const names = [
     'apiserver_client_certificate_expiration_seconds',

@@ -70,7 +70,7 @@ export async function checkKilledRuns(t: Test, options: ClusterOptions): Promise
 function killTree(rootPid: number): void {
   const processes = createNodeProcesses()
   const stopped = new Set<number>()
-  for (let found = [rootPid]; found.length > 0; ) {
+  for (let found = [rootPid]; found.length > 0;) {
     for (const pid of found) if (processes.kill(pid, 'SIGSTOP')) stopped.add(pid)
     const table = execFileSync('ps', ['-A', '-o', 'pid=', '-o', 'ppid='], { encoding: 'utf8' })
     found = Array.from(

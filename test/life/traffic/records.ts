@@ -84,7 +84,4 @@ export interface Received {
 }
 
 export type AgentRecord =
-  | Started
-  | TrafficSample
-  | Received
-  | { readonly kind: 'ended'; readonly id: string; readonly atMs: number }
+  Started | TrafficSample | Received | { readonly kind: 'ended'; readonly id: string; readonly atMs: number }

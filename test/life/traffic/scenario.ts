@@ -1,5 +1,6 @@
 /** Generates the Services, the policies and the events of a run. Pure. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
+import { draw } from '../../../lib/faults/run-arbitrary.ts'
 import { defined } from '../../../lib/platform/assert.ts'
 
 type TrafficPolicy = 'Cluster' | 'Local'
@@ -52,7 +53,7 @@ export function sampleScenario(seed: number, count: number, isRootless: boolean)
     }),
     events: fc.array(deckOf(isRootless), { minLength: count, maxLength: count }),
   })
-  const { events, ...shapes } = defined(fc.sample(fc.noBias(scenario), { seed, numRuns: 1 })[0], 'a scenario')
+  const { events, ...shapes } = defined(draw(scenario, seed)[0], 'a scenario')
   let changes = 0
   // A rootless cluster cannot remove a machine.
   const alternated = (event: TrafficEvent): TrafficEvent =>

@@ -1,6 +1,7 @@
 /** Generates scenarios: a subject with random settings, and a random sequence of things that happen to it. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { UpstreamScenario } from './scenario.ts'
+import { draw } from '../../../lib/faults/run-arbitrary.ts'
 
 type Text = fc.Arbitrary<string>
 type Choice = string | number | Text
@@ -24,7 +25,7 @@ export function generateClusterScenarios(seed: number, count: number): readonly 
     devices,
     autoscaler,
   )
-  return fc.sample(subjects, { seed, numRuns: count, unbiased: true }).map((lines, index) => ({
+  return draw(subjects, seed, count).map((lines, index) => ({
     title: `seed ${seed}, scenario ${index}`,
     steps: lines
       .split('\n')

@@ -1,11 +1,11 @@
 /** Generates pods and images with the untidy inputs that real charts and images have. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { UpstreamScenario } from '../cluster/scenario.ts'
+import { draw } from '../../../lib/faults/run-arbitrary.ts'
 
 export function generateNodeScenarios(seed: number, count: number): readonly UpstreamScenario[] {
-  return fc
-    .sample(fc.tuple(image, pod, volume, volume, container), { seed, numRuns: count, unbiased: true })
-    .map(([image, pod, a, b, container], index) => ({
+  return draw(fc.tuple(image, pod, volume, volume, container), seed, count).map(
+    ([image, pod, a, b, container], index) => ({
       title: `seed ${seed}, scenario ${index}`,
       steps: [
         String.raw`create configmaps/settings data: {A: "1\r\n", app.conf: "\uFEFFx", .hidden: "", 9-b: $(A)}`,
@@ -21,7 +21,8 @@ export function generateNodeScenarios(seed: number, count: number): readonly Ups
         `container c ${fieldsText(container)} $ see env command user capabilities mounts names /data /opt`,
         'until ended',
       ],
-    }))
+    }),
+  )
 }
 
 function fieldsText(fields: object): string {

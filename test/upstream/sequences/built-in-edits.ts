@@ -1,5 +1,5 @@
 /** Generates edits of a built-in object from its schema, with boundary values for every type. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Int64, int64Max } from '../../../lib/api/meta/int64.ts'
 import { fieldOf, isArray, isObject } from '../../../lib/api/meta/json.ts'
 import { schemaDefinitionOf, type FieldSchema, type TypeSchema } from '../../../lib/api/meta/schema.ts'

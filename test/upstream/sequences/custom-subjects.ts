@@ -1,5 +1,5 @@
 /** Generates schemas of custom resources, together with values that mostly fit them. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { fieldSchema, type CrdSchema, valueSchema } from '../../../lib/api/apiextensions/json-schema.ts'
 import { Int64, int64Max } from '../../../lib/api/meta/int64.ts'
 import { fieldOf, isArray, isObject } from '../../../lib/api/meta/json.ts'

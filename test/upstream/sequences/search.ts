@@ -1,5 +1,6 @@
 /** Sends generated sequences to both servers, and shrinks each one on which they differ. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
+import { checkProperty, draw } from '../../../lib/faults/run-arbitrary.ts'
 import type { SupportedVersion } from '../../../lib/api/features.ts'
 import { deepEqual, fieldOf, withValueAt } from '../../../lib/api/meta/json.ts'
 import { comparedFeaturesOf, type ServerUnderTest, startSkedia, startUpstreamServer } from '../servers.ts'
@@ -41,11 +42,7 @@ export async function* findDifferingSequences(
   await using skedia = await startSkedia({ ...comparedFeaturesOf(version), minor })
   await copyDefaultClass(skedia, upstream)
   const players = [new SequencePlayer(upstream), new SequencePlayer(skedia)] as const
-  const customs = fc.sample(customSubject, {
-    seed,
-    numRuns: Math.ceil(count / sequencesPerSchema),
-    unbiased: true,
-  })
+  const customs = draw(customSubject, seed, Math.ceil(count / sequencesPerSchema))
   // kube-apiserver delays creates for the first seconds of a definition, so all are installed at the start.
   for (const subject of customs) await players[0].prepare(subject)
   const targets = [...builtInTargets].filter(([, { since = version }]) => since <= version)
@@ -55,10 +52,10 @@ export async function* findDifferingSequences(
       fc.constantFrom(...targets.filter(([, { object }]) => object.kind === kind).map(([name]) => name)),
     )
   const draws = fc.tuple(fc.oneof(builtIn, builtIn, fc.constantFrom(...customs)), fc.integer())
-  for (const [subject, ownSeed] of fc.sample(draws, { seed, numRuns: count, unbiased: true })) {
+  for (const [subject, ownSeed] of draw(draws, seed, count)) {
     let smallest: SequenceDifference | undefined
     const excuses = new Set<string>()
-    const property = fc.asyncProperty(sequencesOf(subject), async (sequence) => {
+    const property = fc.property(sequencesOf(subject), async (sequence) => {
       const found = compare(
         sequence,
         smallest ? new Set() : excuses,
@@ -67,7 +64,7 @@ export async function* findDifferingSequences(
       smallest = found ?? smallest
       return found === undefined
     })
-    const result = await fc.check(property, { seed: ownSeed, numRuns: 1, unbiased: true })
+    const result = await checkProperty(property, { seed: ownSeed, numRuns: 1, plugins: [fc.unbiased()] })
     for (const name of excuses) onDeliberate(name)
     if (smallest) yield { ...smallest, version }
     else if (result.failed) throw result.errorInstance

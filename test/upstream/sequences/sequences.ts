@@ -1,5 +1,5 @@
 /** Generates request sequences for one subject. They shrink by losing steps and edits. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { schemaDefinitionOf, objectMetaName } from '../../../lib/api/meta/schema.ts'
 import { builtInEdits } from './built-in-edits.ts'
 import { customEdits } from './custom-subjects.ts'

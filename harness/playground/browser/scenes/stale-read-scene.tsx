@@ -47,7 +47,7 @@ export function StaleReadScene({ run, onEnd }: SceneProps): VNode | null {
           <pre class="yaml" tabIndex={0}>
             <code>
               {
-                "await fc.assert(fc.asyncProperty(\n  faults({ kinds: ['partition'] }),\n  async (schedule) => linearizable(\n    await simulate(schedule, { reads: "
+                "await fc.assert(fc.property(\n  faults({ kinds: ['partition'] }),\n  async (schedule) => linearizable(\n    await simulate(schedule, { reads: "
               }
               <mark>'{reads}'</mark>
               {' }),\n  ),\n))'}

@@ -1,7 +1,8 @@
 /** Holds the model store to the contract of the real one. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { storageConformance } from '../../../../apiserver/storage/storage.conformance.ts'
+import { draw } from '../../../../lib/faults/run-arbitrary.ts'
 import { deepClone } from '../../../../lib/api/meta/json.ts'
 import { type KeyValue, prefixEnd, type StoreClient, StoreError } from '../../../../store/client/index.ts'
 import { ModelStore } from '../../../../store/model/model-store.ts'
@@ -84,7 +85,7 @@ async function transcriptOf(
           failure: [],
         })
         const events = []
-        for (let batch; (batch?.revision ?? 0) < end; )
+        for (let batch; (batch?.revision ?? 0) < end;)
           events.push(...((batch = await watch.read())?.events ?? []))
         watch.cancel()
         return events.map(({ type, kv }) => (type === 'put' ? show(kv) : kv.modRevision))
@@ -120,7 +121,7 @@ async function transcriptOf(
 }
 
 t.test('the model and the real store respond alike to generated requests', async (t) => {
-  const [script = []] = fc.sample(steps, { seed: 1, numRuns: 1, unbiased: true })
+  const [script = []] = draw(steps, 1)
   // A follower could serve a watch before it has applied a compaction.
   const cluster = new ClusterFixture({ seed: 1n, members: 1 })
   await cluster.start()

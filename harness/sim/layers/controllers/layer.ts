@@ -49,14 +49,7 @@ const choices = {
 export type ControllersScenario = ActionScenario<typeof choices>
 
 type Profile =
-  | 'calm'
-  | 'stalls'
-  | 'races'
-  | 'restarts'
-  | 'requests'
-  | 'everything'
-  | 'takeover'
-  | 'late-standby'
+  'calm' | 'stalls' | 'races' | 'restarts' | 'requests' | 'everything' | 'takeover' | 'late-standby'
 
 /**
  * More faults do not find more bugs. Stale caches excuse many wrong decisions, and a calm run has none. A

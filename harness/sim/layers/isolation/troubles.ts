@@ -6,7 +6,6 @@ import type { Resource } from '../../../../lib/api/kind.ts'
 import { trusted } from '../../../../lib/api/meta/json.ts'
 import { forbidden, internalError, timeout } from '../../../../lib/api/meta/status.ts'
 import type { ComponentClient, ApiObject, WatchOptions, WatchStream } from '../../../../lib/client/index.ts'
-import { deferred } from '../../../../lib/platform/async/deferred.ts'
 import { type Clock, sleep } from '../../../../lib/platform/clock.ts'
 import { deadlinesMs } from '../../../../lib/platform/timeouts/liveness.ts'
 
@@ -109,7 +108,7 @@ export class TroubledApi {
    * nothing.
    */
   #silenced(stream: WatchStream<unknown>): WatchStream<unknown> {
-    const ended = deferred<undefined>()
+    const ended = Promise.withResolvers<undefined>()
     return {
       ...stream,
       read: async () => {

@@ -110,7 +110,7 @@ const blockBytes = 512
 
 /** Unpacks files, directories and symbolic links from a ustar archive that implies no directory. */
 function untar(files: Files, archive: Uint8Array, directory: string): void {
-  for (let at = 0; archive[at]; ) {
+  for (let at = 0; archive[at];) {
     const field = (offset: number, length: number) =>
       Buffer.from(archive.subarray(at + offset, at + offset + length))
         .toString()

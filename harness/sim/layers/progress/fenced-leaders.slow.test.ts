@@ -19,7 +19,6 @@ import {
 } from '../../../../cluster/library/simulated/components.ts'
 import { defined } from '../../../../lib/platform/assert.ts'
 import { formatMicroTime, sleep } from '../../../../lib/platform/clock.ts'
-import { deferred } from '../../../../lib/platform/async/deferred.ts'
 import { type HttpClient, NetworkError } from '../../../../lib/platform/network.ts'
 import { SimWorld } from '../../../../lib/platform/sim/index.ts'
 import type { TraceEvent } from '../../../../lib/trace/events.ts'
@@ -135,7 +134,7 @@ t.test('a frozen leader is replaced within 3 s, and none of its writes applies a
   const { world, servers, c1, c2, untilLeads, events } = await setUp()
   const kept = await servers.settle(c1.maps().create(mapOf('kept')))
   const send = servers.store.txn.bind(servers.store)
-  const release = deferred<void>()
+  const release = Promise.withResolvers<void>()
   servers.store.txn = async (request) => {
     if (request.compare.some(({ key }) => Buffer.from(key).includes('/late'))) await release.promise
     return await send(request)
@@ -249,7 +248,7 @@ t.test('a connection that is merely reset, or a slow store, moves no Lease', asy
   const { world, servers, c1, c2 } = await setUp()
   world.network.resetBetween('c1', 'a1')
   await world.run(5000)
-  const gate = deferred<void>()
+  const gate = Promise.withResolvers<void>()
   const txn = servers.store.txn.bind(servers.store)
   const range = servers.store.range.bind(servers.store)
   servers.store.txn = (request) => gate.promise.then(() => txn(request))
@@ -278,7 +277,7 @@ t.test(
 /** The store serves no write for 25 s, which begins just as the leader's machine has become slow. */
 async function stallRenewals({ world, servers, c1 }: Awaited<ReturnType<typeof setUp>>, slowdown: number) {
   const send = servers.store.txn.bind(servers.store)
-  const gate = deferred<void>()
+  const gate = Promise.withResolvers<void>()
   servers.store.txn = (request) => gate.promise.then(() => send(request))
   c1.process.platform.clock.slowdown = () => slowdown
   await world.run(25_000)
@@ -302,7 +301,7 @@ t.test('a starved leader outlasts its renew deadline, and starts no unfenced wor
 for (const [what, slowdown, options, work] of [
   ['on a healthy machine', 1, {}, async () => {}],
   ['with timings that the user has chosen', 20, { settings: { retryPeriodMs: 2000 } }, async () => {}],
-  ['while unfenced work runs', 20, {}, () => deferred<void>().promise],
+  ['while unfenced work runs', 20, {}, () => Promise.withResolvers<void>().promise],
 ] as const)
   t.test(`a term ends at its renew deadline ${what}`, async (t) => {
     const setup = await setUp(options)

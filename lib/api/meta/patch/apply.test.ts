@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../../platform/testing/runs.ts'
 import type { KubeObject } from '../../kind.ts'
@@ -264,8 +264,8 @@ const intent = fc
     ),
   )
 
-void t.test('a forced apply takes effect, is idempotent and leaves no conflicting values', (t) => {
-  fc.assert(
+void t.test('a forced apply takes effect, is idempotent and leaves no conflicting values', async (t) => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.constantFrom('one', 'two', 'three'), intent), { minLength: 1, maxLength: 6 }),
       (steps) => {
@@ -286,7 +286,6 @@ void t.test('a forced apply takes effect, is idempotent and leaves no conflictin
     { numRuns: runs(100) },
   )
   t.pass('the property holds')
-  t.end()
 })
 
 void t.test('kubectl takes over unmodified fields from client-side apply', (t) => {
@@ -311,8 +310,8 @@ void t.test('kubectl takes over unmodified fields from client-side apply', (t) =
   t.end()
 })
 
-void t.test('an empty apply by the only manager removes all its fields', (t) => {
-  fc.assert(
+void t.test('an empty apply by the only manager removes all its fields', async (t) => {
+  await fc.assert(
     fc.property(intent, (applied) => {
       const live = apply(deepClone(applied))
       const emptied = apply(deployment({}), { live })
@@ -322,7 +321,6 @@ void t.test('an empty apply by the only manager removes all its fields', (t) => 
     { numRuns: runs(100) },
   )
   t.pass('the property holds')
-  t.end()
 })
 
 void t.test('list items with duplicate or missing keys are rejected', (t) => {
@@ -378,7 +376,7 @@ function isAmbiguous(run: () => unknown): boolean {
 
 for (const name of ['apps.v1.Deployment', 'core.v1.Service', 'core.v1.Pod']) {
   const full = `io.k8s.api.${name}`
-  void t.test(`applying any valid ${name} is complete and idempotent`, (t) => {
+  void t.test(`applying any valid ${name} is complete and idempotent`, async (t) => {
     const any = definitionArbitrary(schemaDefinitionOf(full)).map((fields) =>
       trusted<KubeObject>({
         ...fields,
@@ -405,7 +403,6 @@ for (const name of ['apps.v1.Deployment', 'core.v1.Service', 'core.v1.Pod']) {
       })
       return again === merged && deepEqual(mergeValues(merged, second, typedRoot(full)), merged)
     })
-    t.doesNotThrow(() => fc.assert(property, { numRuns: runs(200) }))
-    t.end()
+    await t.resolves(fc.assert(property, { numRuns: runs(200) }))
   })
 }

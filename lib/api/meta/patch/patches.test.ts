@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../../platform/testing/runs.ts'
 import { deepClone, deepEqual, deepFreeze, isObject } from '../json.ts'
@@ -113,8 +113,8 @@ function hasNull(value: unknown): boolean {
   return value === null || (isObject(value) && Object.values(value).some(hasNull))
 }
 
-void t.test('a merge patch follows RFC 7386', (t) => {
-  fc.assert(
+void t.test('a merge patch follows RFC 7386', async (t) => {
+  await fc.assert(
     fc.property(json, json, (document, patch) => {
       const frozen = deepFreeze(deepClone(document))
       return deepEqual(applyMergePatch<unknown>(frozen, patch), mergeByDefinition(document, patch))
@@ -122,11 +122,10 @@ void t.test('a merge patch follows RFC 7386', (t) => {
     { numRuns: runs(100) },
   )
   t.pass('the property holds')
-  t.end()
 })
 
-void t.test('applying a generated merge patch yields the target document', (t) => {
-  fc.assert(
+void t.test('applying a generated merge patch yields the target document', async (t) => {
+  await fc.assert(
     fc.property(json, json, (a, b) => {
       if (!isObject(a) || !isObject(b) || hasNull(b) || hasNull(a)) return true
       return deepEqual(applyMergePatch<unknown>(a, createMergePatch(a, b)), b)
@@ -134,7 +133,6 @@ void t.test('applying a generated merge patch yields the target document', (t) =
     { numRuns: runs(100) },
   )
   t.pass('the property holds')
-  t.end()
 })
 
 const containers = [
@@ -289,8 +287,8 @@ const podPatch = fc.record(
   { requiredKeys: [] },
 )
 
-void t.test('a strategic merge patch is idempotent', (t) => {
-  fc.assert(
+void t.test('a strategic merge patch is idempotent', async (t) => {
+  await fc.assert(
     fc.property(podPatch, podPatch, (base, patch) => {
       const pod = applyStrategicMergePatch<unknown>({}, base, podDefinition)
       const once = applyStrategicMergePatch(deepFreeze(deepClone(pod)), patch, podDefinition)
@@ -299,7 +297,6 @@ void t.test('a strategic merge patch is idempotent', (t) => {
     { numRuns: runs(100) },
   )
   t.pass('the property holds')
-  t.end()
 })
 
 function hasRepeatedMergeKey(value: unknown, definition: Definition): boolean {
@@ -319,7 +316,7 @@ function hasRepeatedMergeKey(value: unknown, definition: Definition): boolean {
 }
 
 for (const name of ['apps.v1.Deployment', 'core.v1.Service', 'core.v1.Node', 'core.v1.Pod']) {
-  void t.test(`merging any two ${name} objects is idempotent`, (t) => {
+  void t.test(`merging any two ${name} objects is idempotent`, async (t) => {
     const definition = schemaDefinitionOf(`io.k8s.api.${name}`)
     const any = definitionArbitrary(definition)
     const property = fc.property(any, any, (object, patch) => {
@@ -335,7 +332,6 @@ for (const name of ['apps.v1.Deployment', 'core.v1.Service', 'core.v1.Node', 'co
         return error instanceof ApiError && error.code === 400
       }
     })
-    t.doesNotThrow(() => fc.assert(property, { numRuns: runs(200) }))
-    t.end()
+    await t.resolves(fc.assert(property, { numRuns: runs(200) }))
   })
 }

@@ -1,5 +1,4 @@
 /** An HTTP request over an HTTP/2 stream, for the same handler that serves HTTP/1.1. */
-import { extend } from '../../collections/extend.ts'
 import {
   type Address,
   type ByteSource,
@@ -58,7 +57,7 @@ export class HttpExchange implements StreamHandler {
     this.#request = {
       method: headerFieldOf(fields, ':method') ?? 'GET',
       url: headerFieldOf(fields, ':path') ?? '/',
-      headers: authority === undefined ? metadata : extend({ host: authority }, metadata),
+      headers: authority === undefined ? metadata : { host: authority, ...metadata },
       repeated: repeatedOf(fields, metadata),
       body: this.#body,
       peer: context.peer,

@@ -368,7 +368,7 @@ void t.test('a full dynamic table evicts entries', (t) => {
 
 void t.test('corrupted input at most closes the connection', async (t) => {
   const closed = new Error('the server closed the connection')
-  const refused = checkDamagedInput({
+  const refused = await checkDamagedInput({
     samples: [await conversation()],
     parse: (bytes) => {
       const { connection, bugs, isClosed } = server({})
@@ -384,7 +384,7 @@ void t.test('corrupted input at most closes the connection', async (t) => {
 })
 
 void t.test('a damaged HPACK block is decoded or refused', async (t) => {
-  const refused = checkDamagedInput({
+  const refused = await checkDamagedInput({
     samples: [head, hex('3fe1 1f 8286 8441 8cf1 e3c2 e5f2 3a6b a0ab 90f4 ff be 5886 a8eb 1064 9cbf')],
     parse: (bytes) => new HpackDecoder().decode(bytes),
     isRefusal: (error) => error instanceof Http2Error,

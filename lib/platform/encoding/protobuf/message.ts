@@ -184,7 +184,7 @@ class Table implements ProtobufMessage<Row, Row> {
     }
     const before = (row[name] ?? none) as readonly unknown[] // unsafe: a repeated field starts as a list
     const values: unknown[] = before === none ? [] : (before as unknown[]) // unsafe: created here and not yet shared
-    if (isPacked) for (const packed = reader.nested(); !packed.isAtEnd; ) values.push(kind.read(packed))
+    if (isPacked) for (const packed = reader.nested(); !packed.isAtEnd;) values.push(kind.read(packed))
     else values.push(kind.read(reader))
     row[name] = values
   }

@@ -30,7 +30,7 @@ export function wrapSocket(socket: Socket, head?: Uint8Array): ByteConnection {
     wake = undefined
   }
   socket.pause()
-  socket.on('data', (chunk) => {
+  socket.on('data', (chunk: Buffer) => {
     chunks.push(chunk)
     // Pause only if no reader is waiting. A reader that keeps up then avoids a pause and a resume for each
     // chunk.

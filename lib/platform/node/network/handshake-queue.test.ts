@@ -2,13 +2,12 @@ import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { PassThrough } from 'node:stream'
 import t from 'tap'
-import { deferred } from '../../async/deferred.ts'
 import { HandshakeQueue } from './handshake-queue.ts'
 
 /** `started` resolves with what the first `count` handshakes read, in their order. */
 function queueOf(count: number) {
   const hellos: string[] = []
-  const started = deferred<string[]>()
+  const started = Promise.withResolvers<string[]>()
   const queue = new HandshakeQueue((socket) => {
     if (hellos.push(String(socket.read())) === count) started.resolve(hellos)
   })

@@ -168,19 +168,6 @@ async function respond(
   response.end(body)
 }
 
-/**
- * Ignores an Upgrade header (RFC 9110, 7.8). Node versions without `shouldUpgradeCallback` detach every
- * upgrade request from the HTTP parser, so the request is fed back to the server without the header.
- */
-function decline(server: Server, message: IncomingMessage, socket: Socket, head: Uint8Array): void {
-  const { method, url, httpVersion, rawHeaders } = message
-  let text = `${method} ${url} HTTP/${httpVersion}\r\n`
-  for (let at = 0; at < rawHeaders.length; at += 2)
-    if (rawHeaders[at]?.toLowerCase() !== 'upgrade') text += `${rawHeaders[at]}: ${rawHeaders[at + 1]}\r\n`
-  socket.unshift(Buffer.concat([Buffer.from(`${text}\r\n`, 'latin1'), head]))
-  server.emit('connection', socket)
-}
-
 function canUpgrade(handler: HttpHandler): handler is Required<HttpHandler> {
   return handler.upgrade !== undefined
 }
@@ -235,7 +222,7 @@ export function createHttp1Server(options: {
   const settings = {
     noDelay: true,
     maxHeaderSize: options.headerBytesMax,
-    // Node 26 consumes the body before it emits `upgrade`, so the request cannot be declined by then.
+    // Any other Upgrade header is ignored (RFC 9110, 7.8).
     shouldUpgradeCallback: (message: IncomingMessage) => upgraderOf(message) !== undefined,
   }
   const server = createPlainServer(settings)
@@ -248,11 +235,7 @@ export function createHttp1Server(options: {
       else response.destroy()
     })
   })
-  server.on('upgrade', (message, socket: Socket, head) => {
-    const upgrader = upgraderOf(message)
-    if (upgrader === undefined) decline(server, message, socket, head)
-    else upgrader(message, socket, head)
-  })
+  server.on('upgrade', (message, socket: Socket, head) => upgraderOf(message)?.(message, socket, head))
   return server
 }
 

@@ -2,7 +2,6 @@ import { once } from 'node:events'
 import { createServer } from 'node:https'
 import { type AddressInfo, createServer as createTcpServer, type Socket } from 'node:net'
 import t, { type Test } from 'tap'
-import { deferred } from '../../async/deferred.ts'
 import type { ByteSource, HttpHandler } from '../../network.ts'
 import { createSelfSigned } from '../certificates.ts'
 import { createHttpClient } from './http-client.ts'
@@ -70,7 +69,7 @@ t.test('large bodies pass in both directions while another response is unread', 
 t.test(
   'a lost server fails bodies and requests, which report whether they may have been delivered',
   async (t) => {
-    const arrived = deferred()
+    const arrived = Promise.withResolvers<void>()
     const { client, url, listener } = await serve(t, async ({ method }) => {
       if (method === 'GET') return endless()
       arrived.resolve()
@@ -86,8 +85,8 @@ t.test(
 )
 
 t.test('the server sees an aborted request and a cancelled body', async (t) => {
-  const aborted = deferred()
-  const cancelled = deferred()
+  const aborted = Promise.withResolvers<void>()
+  const cancelled = Promise.withResolvers<void>()
   const controller = new AbortController()
   const { client, url } = await serve(t, async ({ method, signal }) => {
     if (method === 'GET') return endless(cancelled.resolve)
@@ -167,7 +166,7 @@ for (const prefersHttp2 of [false, true])
   t.test(`a body that fails in mid-stream is reported over HTTP/${prefersHttp2 ? 2 : 1}`, async (t) => {
     const failure = new Error('broken')
     const errors = new Set<unknown>()
-    const received = deferred<void>()
+    const received = Promise.withResolvers<void>()
     const body = { read: () => received.promise.then(() => Promise.reject(failure)), cancel: () => {} }
     const listener = await listenHttp({
       address: { host: '127.0.0.1', port: 0 },

@@ -3,7 +3,6 @@ import { webcrypto } from 'node:crypto'
 import { connect, type ConnectionOptions } from 'node:tls'
 import { X509Certificate, X509CrlGenerator } from '@peculiar/x509'
 import t from 'tap'
-import { deferred } from '../../async/deferred.ts'
 import type { TlsIdentity, TlsRules } from '../../network.ts'
 import { createCa, issueCertificate } from '../certificates.ts'
 import { createNodeNetwork } from './index.ts'
@@ -111,7 +110,7 @@ t.test('a server reports why it rejects a client', async (t) => {
     [{ ...one, ...stranger }, /UNABLE_TO_VERIFY/],
     [{ ...one, certificate: '', privateKey: '' }, /DID_NOT_RETURN_A_CERTIFICATE/],
   ] as const) {
-    const { promise, resolve: onRejected } = deferred<string>()
+    const { promise, resolve: onRejected } = Promise.withResolvers<string>()
     t.equal(await canConnect({ ...one, rules: { commonNames: ['one'], onRejected } }, client), false)
     t.match(await promise, reason)
   }

@@ -25,8 +25,7 @@ export interface ExchangeProbe {
 }
 
 export type AgentCommand =
-  | ExchangeProbe
-  | { readonly kind: 'serve'; readonly echoPort: number; readonly tlsPort: number }
+  ExchangeProbe | { readonly kind: 'serve'; readonly echoPort: number; readonly tlsPort: number }
 
 interface Flow {
   /** What the client sees if no answer arrives. */

@@ -6,7 +6,6 @@ import type { ClusterPlatform } from '../../../../../cluster/host/cluster-platfo
 import type { Shell } from '../../../../../cluster/host/shell.ts'
 import { isMember } from '../../../../../lib/faults/active/fault-target.ts'
 import { codeOf, messageOf } from '../../../../../lib/platform/assert.ts'
-import { type Deferred, deferred } from '../../../../../lib/platform/async/deferred.ts'
 import type { Files } from '../../../../../lib/platform/files.ts'
 import type { Log } from '../../../../../lib/platform/log.ts'
 import { isDefined } from '../../../../../lib/platform/narrowing.ts'
@@ -78,7 +77,7 @@ interface Entry {
   readonly process: SimHostProcess
   readonly parent: number | undefined
   readonly label: string | undefined
-  readonly exit: Deferred<ProcessExit>
+  readonly exit: PromiseWithResolvers<ProcessExit>
 }
 
 /** Unwinds the stack of a process that the simulation killed in the middle of an event. */
@@ -174,7 +173,7 @@ export class Host {
     // process.
     if (this.#table.size === 0) this.#lastPid = 100
     const pid = ++this.#lastPid
-    const exit = deferred<ProcessExit>()
+    const exit = Promise.withResolvers<ProcessExit>()
     const onCrash = (error: unknown) => {
       if (error instanceof Killed) return
       // A member exits if its log cannot be written. Any other uncaught error is a bug.
