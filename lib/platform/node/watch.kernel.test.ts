@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process'
 import t from 'tap'
+import '../testing/show-warnings.ts'
 
 const script = `
   import { createNodeFiles } from './dist/lib/platform/node/files.js'

@@ -23,7 +23,7 @@ const cluster = await startWithDisks(3, [
 t.teardown(() => cluster.close().then(() => rmSync(runsDir, { recursive: true })))
 
 const server = `mkdir -p /tmp/cgi-bin
-printf '#!/bin/sh\\necho\\nsqlite3 -bail -cmd ".timeout 500" /data/db "$(head -c $CONTENT_LENGTH)" 2>&1 && echo done\\n' >/tmp/cgi-bin/sql
+printf '#!/bin/sh\\necho "\\r"\\nsqlite3 -bail -cmd ".timeout 500" /data/db "$(head -c $CONTENT_LENGTH)" 2>&1 && echo done\\n' >/tmp/cgi-bin/sql
 chmod +x /tmp/cgi-bin/sql; exec httpd -f -p 8080 -h /tmp`
 
 /** The two applications avoid each other's node, so that they can be tested at the same time. */

@@ -24,7 +24,7 @@ t.teardown(() => cluster.close().then(() => rmSync(runsDir, { recursive: true })
 
 /** Appends each query to a log, and returns the log for an empty query. */
 const server = String.raw`mkdir -p /tmp/cgi-bin; touch /data/log
-  printf '#!/bin/sh\necho; [ -z "$QUERY_STRING" ] && cat /data/log || { echo $QUERY_STRING | cat >>/data/log && echo ok; }\n' >/tmp/cgi-bin/q
+  printf '#!/bin/sh\necho "\r"; [ -z "$QUERY_STRING" ] && cat /data/log || { echo $QUERY_STRING | cat >>/data/log && echo ok; }\n' >/tmp/cgi-bin/q
   chmod +x /tmp/cgi-bin/q; exec httpd -f -p 8080 -h /tmp`
 const image = 'skedia.local/web:1'
 const labels = { app: 'db' }
