@@ -21,7 +21,7 @@ import { publishCapacities } from './capacity.ts'
 import { bindVolume, setClaimStatus, setVolumePhase, statusWithoutVolume } from './binding.ts'
 import { type ClaimPlan, type ClaimEventText, planClaim } from './claim-plan.ts'
 import { watchDrivers } from './drivers.ts'
-import { provision, removeStorage } from './provisioning.ts'
+import { provision, removeStorage, storageFinalizer } from './provisioning.ts'
 import { planVolume } from './volume-plan.ts'
 
 const component = 'persistentvolume-controller'
@@ -149,6 +149,9 @@ async function reconcileVolume(context: ReconcileContext, volume: PersistentVolu
     }
     case 'reclaim':
       return reclaim(context, volume)
+    case 'keep-storage':
+      await context.removeFinalizer(persistentVolumes, volume, storageFinalizer)
+      return
     default:
       return unreachable(plan)
   }

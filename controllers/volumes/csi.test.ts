@@ -177,7 +177,9 @@ t.test('a CSI volume is provisioned, attached, detached and deleted', async (t) 
 
 /** A cluster whose node n2 serves the driver. */
 async function worldWithDriver(topologyKeys: readonly string[] = []) {
-  const controllers = ['persistentvolume-binder-controller', 'persistentvolume-expander-controller']
+  const controllers = ['binder', 'expander', 'protection'].map(
+    (name) => `persistentvolume-${name}-controller`,
+  )
   const world = await ClusterWorld.start(1n, { controllers })
   const { api } = world
   const spec = { drivers: [{ name: driver, nodeID: 'n2', topologyKeys }] }
@@ -217,6 +219,26 @@ t.test('a volume is created with the attributes of its class, and follows a chan
   t.equal(claim().status.modifyVolumeStatus, undefined)
   t.equal(api.all(persistentVolumes)[0]?.spec.volumeAttributesClassName, 'fast')
   t.same(calls, ['CreateVolume', 'ControllerModifyVolume'])
+})
+
+t.test('a volume whose policy has changed to Retain can be deleted, and keeps its storage', async (t) => {
+  for (const first of ['claim', 'volume']) {
+    const { world, api, claim, calls } = await worldWithDriver()
+    api.set(persistentVolumeClaims, claimOf('c', { storageClassName: 'disks' }))
+    await world.until(() => claim().status.phase === 'Bound', 'the claim to be bound')
+    const volume = defined(api.all(persistentVolumes)[0], 'the volume')
+    api.set(persistentVolumes, {
+      ...volume,
+      spec: { ...volume.spec, persistentVolumeReclaimPolicy: 'Retain' },
+    })
+    if (first === 'claim') api.remove(persistentVolumeClaims, 'default', 'c')
+    await world.run(1000)
+    api.delete(persistentVolumes, undefined, volume.metadata.name)
+    await world.run(1000)
+    if (first === 'volume') api.remove(persistentVolumeClaims, 'default', 'c')
+    await world.until(() => api.all(persistentVolumes).length === 0, 'the volume to go')
+    t.same(calls, ['CreateVolume'], `the ${first} is deleted first`)
+  }
 })
 
 t.test('the built-in provisioner stands back for a driver that brings its own', async (t) => {

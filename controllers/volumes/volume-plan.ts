@@ -13,6 +13,7 @@ import {
   provisionedByAnnotation,
 } from '../../lib/api/core/volume-binding.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../lib/api/persisted.ts'
+import { storageFinalizer } from './provisioning.ts'
 
 export interface ObservedVolume {
   readonly volume: PersistentVolume
@@ -29,9 +30,12 @@ export type VolumePlan =
   /** The PVC is bound to another PV. */
   | { readonly type: 'unbind' }
   | { readonly type: 'reclaim' }
+  /** The PV is being deleted, and its policy has changed so that its storage stays. */
+  | { readonly type: 'keep-storage' }
 
 export function planVolume({ volume, claim }: ObservedVolume): VolumePlan {
   const { claimRef, persistentVolumeReclaimPolicy } = volume.spec
+  if (waitsForRetainedStorage(volume)) return { type: 'keep-storage' }
   if ((claimRef?.uid ?? '') === '') return { type: 'phase', phase: 'Available' }
   if (claim === undefined) return { type: 'reclaim' }
   const volumeName = claim.spec.volumeName ?? ''
@@ -40,4 +44,10 @@ export function planVolume({ volume, claim }: ObservedVolume): VolumePlan {
     return isVolumeModeDifferent(claim, volume) ? { type: 'mismatch' } : { type: 'sync-claim' }
   const isSpare = hasAnnotation(volume, provisionedByAnnotation) && persistentVolumeReclaimPolicy === 'Delete'
   return isSpare ? { type: 'reclaim' } : { type: 'unbind' }
+}
+
+/** Source: sig-storage-lib-external-provisioner, controller/controller.go (handleProtectionFinalizer). */
+function waitsForRetainedStorage({ metadata, spec, status }: PersistentVolume): boolean {
+  const isHeld = metadata.deletionTimestamp !== undefined && metadata.finalizers?.includes(storageFinalizer)
+  return isHeld === true && status.phase !== 'Bound' && spec.persistentVolumeReclaimPolicy !== 'Delete'
 }
