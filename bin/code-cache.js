@@ -13,6 +13,7 @@ import { deserialize, serialize } from 'node:v8'
 import { Script } from 'node:vm'
 import { crc32 } from 'node:zlib'
 import { captureScope } from './library-scope.js'
+import { outdatedNodeProblem } from './node-version.js'
 
 // `vi.mock('node:fs')` would replace an import in a linked package.
 const { readdirSync, readFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } = createRequire(
@@ -31,6 +32,8 @@ const loaders = new Map()
 
 /** Returns the exports of an entry in `directory`. Each user, a command or the library, has its own cache. */
 export function loadBundle(directory, user, entry = 'main.js') {
+  const nodeProblem = outdatedNodeProblem()
+  if (nodeProblem) throw new Error(nodeProblem)
   const key = `${directory} ${user}`
   if (!loaders.has(key)) loaders.set(key, openBundle(directory, user))
   return loaders.get(key)(`./${entry}`)

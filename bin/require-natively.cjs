@@ -5,9 +5,6 @@
  */
 const { runInThisContext } = require('node:vm')
 
-if (Number.parseInt(process.versions.node) < 26)
-  throw new Error(`require('skedia') needs Node 26 or later, and this is Node ${process.versions.node}`)
-
 const nativeRequire = runInThisContext('process').getBuiltinModule('node:module').createRequire(__filename)
 
 module.exports = (entry) => nativeRequire(`../dist/bundle/cached-${entry}.js`)

@@ -10,10 +10,12 @@ import { setMaxListeners } from 'node:events'
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { outdatedNodeProblem } from './node-version.js'
 
-if (Number.parseInt(process.versions.node) < 26) {
+const nodeProblem = outdatedNodeProblem()
+if (nodeProblem) {
   process.stderr.write(
-    `✗ skedia needs Node 26 or later — this is Node ${process.versions.node}\n` +
+    `✗ ${nodeProblem}\n` +
       '  fix    install Node 26 from https://nodejs.org, or: npx -p node@26 skedia …\n' +
       '  code   E_NODE_VERSION    docs/errors.md#e_node_version\n',
   )

@@ -1,4 +1,4 @@
-/** A host that lacks memory or LevelDB's binary gets a message that names the cause. */
+/** A host that lacks memory, Node 26 or LevelDB's binary gets a message that names the cause. */
 import { writeFileSync } from 'node:fs'
 import t from 'tap'
 import { createNodeProcesses } from '../../lib/platform/node/processes.ts'
@@ -46,6 +46,15 @@ void t.test(
     t.match(await replay(advice), { code: 0, stdout: '✓ held' })
   },
 )
+
+void t.test('an older Node is refused by the command and the library', { ...options }, async (t) => {
+  writeFileSync(`${root}/old.cjs`, "Object.defineProperty(process.versions, 'node', { value: '24.1.0' })")
+  const oldNode = (...args: string[]) => node({}, '--require', `${root}/old.cjs`, ...args)
+  const stderr = 'skedia needs Node 26 or later — this is Node 24.1.0'
+  t.match(await oldNode('bin/skedia.js', 'version'), { code: 64, stderr })
+  t.match(await oldNode('-e', "import('skedia')"), { code: 1, stderr })
+  t.match(await oldNode('-e', "require('skedia/testing')"), { code: 1, stderr })
+})
 
 void t.test("without LevelDB's binary, only a store on disk is refused", { ...options }, async (t) => {
   // The addon's loader then looks for the binary of another architecture.
