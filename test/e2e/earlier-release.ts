@@ -1,6 +1,7 @@
 /** Builds an earlier release of Skedia from this repository's history. */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, globSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, resolve } from 'node:path'
 
 export const release010 = 'c2e009d'
 export const release020 = 'efd9ecd'
@@ -44,11 +45,16 @@ export function buildRelease(commit: string, directory: string): string | undefi
   return `${directory}/bin/skedia.js`
 }
 
-/** Earlier releases use the installed packages, except that they need fast-check 4. */
+/** The aliases of the major versions that earlier releases need. They use the other packages as installed. */
+const earlierVersions: Readonly<Record<string, string>> = {
+  'fast-check': 'fast-check4',
+  '@peculiar/x509': 'x509-2',
+}
+
 function linkDependencies(directory: string): void {
-  mkdirSync(`${directory}/node_modules`)
-  for (const name of readdirSync('node_modules')) {
-    const source = name === 'fast-check' ? 'fast-check4' : name
-    symlinkSync(`${process.cwd()}/node_modules/${source}`, `${directory}/node_modules/${name}`)
+  for (const name of globSync(['[!@]*', '@*/*'], { cwd: 'node_modules' })) {
+    const link = `${directory}/node_modules/${name}`
+    mkdirSync(dirname(link), { recursive: true })
+    symlinkSync(resolve('node_modules', earlierVersions[name] ?? name), link)
   }
 }

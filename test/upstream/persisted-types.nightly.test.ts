@@ -1,6 +1,6 @@
 /** Components also read objects from a real kube-apiserver, and objects that earlier releases have stored. */
 import { execFileSync } from 'node:child_process'
-import { unlinkSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import { oldestVersion } from '../../lib/api/features.ts'
 import { withSpecAndStatus } from '../../lib/api/meta/spec-and-status.ts'
@@ -43,7 +43,7 @@ for (const [version, commit] of Object.entries(releases))
     if (program === undefined) return skip(t, 'needs the git history')
     // The apiserver of 0.1.0 imports packages that later releases do not have.
     if (commit === release010) {
-      unlinkSync(`${directory}/node_modules`)
+      rmSync(`${directory}/node_modules`, { recursive: true })
       execFileSync('npm', ['ci', '--omit=dev', '--ignore-scripts'], { cwd: directory })
     }
     const cluster = new E2eCluster('persisted-types', undefined)
