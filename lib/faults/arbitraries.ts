@@ -20,6 +20,7 @@ import {
   type Trigger,
   type UntimedFault,
 } from './fault.ts'
+import { JoinableIterator } from './joinable-iterator.ts'
 
 export interface ScheduleOptions {
   /** The faults that the cluster supports. A kind that is listed twice is twice as likely. */
@@ -272,7 +273,7 @@ class ScheduleArbitrary extends fc.Arbitrary<Schedule> {
   }
 
   shrink(schedule: Schedule): IteratorObject<fc.Value<Schedule>> {
-    return simplerSchedules(schedule).map((simpler) => new fc.Value(simpler, undefined))
+    return new JoinableIterator(simplerSchedules(schedule)).map((simpler) => new fc.Value(simpler, undefined))
   }
 }
 

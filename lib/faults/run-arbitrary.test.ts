@@ -27,6 +27,8 @@ t.test('fast-check 4 generates and shrinks schedules, also inside its own arbitr
     fc4.oneof(arbitrary, arbitrary),
     fc4.record({ inner: arbitrary }).map(({ inner }) => inner),
     fc4.array(arbitrary).map((lists) => lists.flat()),
+    fc4.noBias(arbitrary).chain((schedule) => fc4.constant(schedule)),
+    fc4.noBias(arbitrary.filter(() => true).map((one) => one)).chain((schedule) => fc4.constant(schedule)),
     fc4.nat().chain(() => arbitrary),
     arbitrary.chain((schedule) => fc4.constant(schedule)),
   ]
