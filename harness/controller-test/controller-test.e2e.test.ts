@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import * as fc from 'fast-check'
 import t from 'tap'
 import {
   type ControllerProgram,
@@ -31,6 +32,9 @@ t.test(
       t.match(finding && finding.problems, [{ type, subject }], bug)
       if (bug === 'partial-create') t.same(await find(), finding, 'the run is deterministic')
     }
+    options = await exampleTest()
+    const property = fc.property(fc.subarray(shared.perturbations.slice(0, 1)), shared.check)
+    await t.resolves(fc.assert(property, { numRuns: 1 }), "fast-check's context is not taken for a seed")
   },
 )
 
