@@ -13,6 +13,7 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, lstatSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { outdatedNodeProblem } from '../bin/node-version.js'
 import { removeServicePolicy, withServicesDenied } from './service-policy.mjs'
 
 if (process.platform === 'win32') {
@@ -57,9 +58,8 @@ function fail(message) {
 }
 
 function checkNodeVersion() {
-  if (Number.parseInt(process.versions.node) < 26) {
-    fail(`Skedia needs Node 26 or later, found ${process.versions.node}\n  fix    install a newer Node (https://nodejs.org) and run this again`)
-  }
+  const problem = outdatedNodeProblem()
+  if (problem) fail(`${problem}\n  fix    install a newer Node (https://nodejs.org) and run this again`)
 }
 
 function run(command, args, options = {}) {

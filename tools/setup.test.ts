@@ -10,6 +10,7 @@ void t.test("the nested npm does not inherit the user's allow-scripts, which it 
   })
   chmodSync(`${root}/npm`, 0o755)
   for (const name of ['setup', 'service-policy']) cpSync(`tools/${name}.mjs`, `${root}/tools/${name}.mjs`)
+  cpSync('bin/node-version.js', `${root}/bin/node-version.js`)
   const env = { PATH: root, npm_config_allow_scripts: 'esbuild', npm_config_offline: 'true' }
   const { stderr } = spawnSync(process.execPath, [`${root}/tools/setup.mjs`], { env, encoding: 'utf8' })
   t.match(stderr, '[] [true]')
