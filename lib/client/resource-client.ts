@@ -261,6 +261,7 @@ export function resourceClient<T extends ApiObject>(
         // Ask for metadata only, as a response with all deleted objects can exceed the limit for a body.
         accept: acceptOf({ isMetadataOnly: true }, `${partialKind}List`),
         body: deleteBody(options),
+        needsList: true,
         ...callOf(options),
       })
     },

@@ -14,7 +14,7 @@ async function startWriter(config: Partial<ApiClientConfig> = {}) {
   const http: HttpClient = {
     ...connection,
     request: (call) => {
-      if (call.method === 'POST') hosts.push(new URL(call.url).hostname)
+      if (call.method !== 'GET') hosts.push(new URL(call.url).hostname)
       return connection.request(call)
     },
   }
@@ -26,12 +26,12 @@ async function startWriter(config: Partial<ApiClientConfig> = {}) {
     const metadata = { name: `m${created}` }
     return client.resource(configMaps, 'default').create({ apiVersion: 'v1', kind: 'ConfigMap', metadata })
   }
-  const write = async (loops: number, writesEach: number) => {
+  const write = async (loops: number, writesEach: number, send: () => Promise<unknown> = create) => {
     hosts.length = 0
     let failures = 0
     const loop = async () => {
       for (let done = 0; done < writesEach; done += 1)
-        await create().catch(() => {
+        await send().catch(() => {
           failures += 1
         })
     }
@@ -39,7 +39,7 @@ async function startWriter(config: Partial<ApiClientConfig> = {}) {
     const countOf = (name: string) => hosts.filter((host) => host === name).length
     return { a1: countOf('a1'), a2: countOf('a2'), failures }
   }
-  return { world, write }
+  return { world, client, write }
 }
 
 t.test('a backlog of writes is spread evenly, and a single writer stays with one server', async (t) => {
@@ -48,6 +48,12 @@ t.test('a backlog of writes is spread evenly, and a single writer stays with one
   t.ok(Math.min(a1, a2) > 450, `${a1} and ${a2} writes`)
   const alone = await write(1, 50)
   t.equal(Math.min(alone.a1, alone.a2), 0)
+})
+
+t.test('deletions of a collection stay with the server that the client reads from', async (t) => {
+  const { client, write } = await startWriter()
+  const { a1, a2 } = await write(20, 10, () => client.resource(configMaps, 'default').deleteCollection())
+  t.same([Math.min(a1, a2), Math.max(a1, a2)], [0, 200])
 })
 
 t.test('a client with a local server sends it the whole backlog', async (t) => {

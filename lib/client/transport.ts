@@ -58,6 +58,8 @@ export interface TransportRequest extends CallOptions {
   readonly accept?: string | undefined
   /** Overrides the pool's choice. */
   readonly server?: string | undefined
+  /** Set for a write that the apiserver begins with a list, such as the deletion of a collection. */
+  readonly needsList?: boolean | undefined
 }
 
 export interface TransportStream {
@@ -414,7 +416,10 @@ function statusIn(text: string): Status | undefined {
   }
 }
 
-/** Reads and the renewals of a Lease stay with the preferred server. Other writes may go to any. */
-function isSpread({ method, path }: TransportRequest): boolean {
-  return method !== 'GET' && !leasePath.test(path)
+/**
+ * Reads and the renewals of a Lease stay with the preferred server. So does a write that needs a list,
+ * because another server might have to load the kind's watch cache for it. Other writes may go to any.
+ */
+function isSpread({ method, path, needsList }: TransportRequest): boolean {
+  return method !== 'GET' && !needsList && !leasePath.test(path)
 }
