@@ -170,7 +170,7 @@ async function perform(managed: ManagedCluster, step: ChangeStep, timeoutMs: num
 }
 
 /**
- * Drains the node. If that fails, it reports a stopped or unreachable kubelet as the cause, because evicted
+ * Drains the node. If that fails, it reports a stopped or cut-off kubelet as the cause, because evicted
  * pods cannot terminate without their kubelet.
  */
 async function drain(managed: ManagedCluster, node: string): Promise<void> {
@@ -178,7 +178,10 @@ async function drain(managed: ManagedCluster, node: string): Promise<void> {
   try {
     await withApi(platform, managed, (api) => drainNode(api, nodeNameOfId(cluster, node)))
   } catch (error) {
-    const obstacles = affecting(obstaclesIn(cluster, await supervisor.status()), [node])
+    const status = await supervisor.status()
+    // A joined machine that was lost meanwhile is no obstacle. The next plan removes it without a drain.
+    if (status.machines?.some(({ name, state }) => name === node && state === 'unreachable')) throw error
+    const obstacles = affecting(obstaclesIn(cluster, status), [node])
     // An obstacle explains the failure better than the original error does.
     requireNoObstacle(`cannot drain ${node}`, obstacles)
     throw error

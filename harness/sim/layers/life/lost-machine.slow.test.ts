@@ -58,6 +58,34 @@ for (const [layout, all] of Object.entries(failures))
       })
     }
 
+void t.test('a joined machine is removed if it is lost during its drain', { timeout }, async (t) => {
+  const simulation = new Simulation(1n, scenarioMsMax)
+  const site = new SimSite(simulation, { hasPods: false })
+  const trial = createCluster(site, 'joined').then(() => removeDuringLoss(site))
+  await simulation.run(
+    trial.catch((error: unknown) => simulation.violate('operation', messageOf(error))),
+    {},
+  )
+  t.same(simulation.world.violations, [])
+})
+
+/** Paused apiservers make one attempt to drain last until the machine's heartbeat is overdue. */
+async function removeDuringLoss(site: SimSite): Promise<void> {
+  const { observer, operator } = site.life
+  const first = defined(site.machines[0], 'the first machine')
+  for (const [index, machine] of site.machines.entries())
+    await operator.suffer(machine, { kind: 'pause', target: `a${index + 1}` })
+  const removal = operator.run(first.address, ['machine', 'remove', 'n3'])
+  const isDraining = () => site.simulation.world.logLines.some((line) => line.includes('drain n3'))
+  await observer.eventually('commands are true', 'the drain', async () => !isDraining() && 'it has not begun')
+  await failHost(site, defined(site.machines[2], 'the third machine'), 'cut off')
+  await observer.sleep(20_000)
+  await operator.endFaults((kind) => kind === 'pause')
+  const reply = await removal
+  assert(reply.isOk, () => `the removal succeeds: ${JSON.stringify(reply)}`)
+  assert(observer.cluster.registry?.machines.length === 2, 'two machines remain')
+}
+
 async function createCluster(site: SimSite, layout: string): Promise<void> {
   const first = site.addMachine()
   const flags =
