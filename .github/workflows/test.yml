@@ -74,7 +74,7 @@ jobs:
       - if: matrix.suite == 'nightly'
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends qemu-user-static libstdc++6-arm64-cross
+          apt-get install -y --no-install-recommends qemu-user-static libstdc++6-arm64-cross libatomic1-arm64-cross
           npm run nightly
       - if: matrix.suite == 'search'
         run: npm run sim -- --time 1h --keep-going .tap/logs

@@ -8,11 +8,11 @@ import { hasKubectl } from '../user.ts'
 import { shellWith, takeTour } from './tour.ts'
 
 const libraries = '/usr/aarch64-linux-gnu'
-if (
-  spawnSync('qemu-aarch64-static', ['--version']).status !== 0 ||
-  !existsSync(`${libraries}/lib/libstdc++.so.6`)
+const hasLibraries = ['libstdc++.so.6', 'libatomic.so.1'].every((name) =>
+  existsSync(`${libraries}/lib/${name}`),
 )
-  skipFile(t, 'needs qemu-user-static and libstdc++6-arm64-cross')
+if (spawnSync('qemu-aarch64-static', ['--version']).status !== 0 || !hasLibraries)
+  skipFile(t, 'needs qemu-user-static, libstdc++6-arm64-cross and libatomic1-arm64-cross')
 if (!hasKubectl()) skipFile(t, 'needs kubectl')
 
 const directory = mkdtempSync(`${tmpdir()}/skedia-arm64-`)
