@@ -154,5 +154,5 @@ t.test('eight workers of vitest start clusters at the same moment', { ...nightly
       await cluster.close()
     })`
   const files = Object.fromEntries(Array.from({ length: 8 }, (_, at) => [`${at}.spec.mjs`, spec]))
-  t.match(await runIn(t, files, ...vitest, '--minWorkers=8', '--maxWorkers=8'), /Tests +8 passed/)
+  t.match(await runIn(t, files, ...vitest, '--maxWorkers=8'), /Tests +8 passed/)
 })
