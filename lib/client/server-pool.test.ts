@@ -52,8 +52,10 @@ t.test('a backlog of writes is spread evenly, and a single writer stays with one
 
 t.test('deletions of a collection stay with the server that the client reads from', async (t) => {
   const { client, write } = await startWriter()
-  const { a1, a2 } = await write(20, 10, () => client.resource(configMaps, 'default').deleteCollection())
+  const deleteAll = () => client.resource(configMaps, 'default').deleteCollection()
+  const { a1, a2, failures } = await write(20, 10, deleteAll)
   t.same([Math.min(a1, a2), Math.max(a1, a2)], [0, 200])
+  t.equal(failures, 0)
 })
 
 t.test('a client with a local server sends it the whole backlog', async (t) => {
