@@ -16,6 +16,7 @@ import { stretched } from '../../timeouts/slowdown.ts'
 import { createNodeClock } from '../clock.ts'
 import { requireRealNextTick } from '../mocks.ts'
 import { socketErrorCodeOf, wrapSocket } from './bytes.ts'
+import { allowEarlyHandshakes } from './early-handshake.ts'
 import { handshakePings } from './handshake-ping.ts'
 import { bodyOf, joinHeaders } from './http-server.ts'
 import { Http2Pool } from './http2-client.ts'
@@ -187,7 +188,7 @@ function createPool(
         ...reuse,
         timeout: options.connectTimeoutMs,
       }
-      const agent = tunnels.get(proxy.href) ?? new HttpsProxyAgent(settings)
+      const agent = tunnels.get(proxy.href) ?? allowEarlyHandshakes(new HttpsProxyAgent(settings))
       tunnels.set(proxy.href, agent)
       return agent
     },
@@ -218,6 +219,7 @@ export function createHttpClient(
     if (options.sourcePorts) useSourcePorts(agent, options.sourcePorts)
     configureAgent?.(agent)
   }
+  allowEarlyHandshakes(pool.secure)
   const followTls = (): void => {
     if (currentContext) trust.secureContext = pool.secure.options.secureContext = currentContext()
   }
