@@ -59,6 +59,7 @@ export function recordResponseTiming(
   const { timing } = leader.progress.get(response.from) ?? {}
   if (!timing) return
   timing.record(response, state.nowMs, state.options)
+  if (timing.slowdown === undefined) return
   let nearest = Number.POSITIVE_INFINITY
   for (const peer of leader.progress.values()) nearest = Math.min(nearest, peer.timing.slowdown ?? nearest)
   state.timing.measured(nearest)

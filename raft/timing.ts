@@ -81,15 +81,26 @@ export class Timing {
 
 /** What a leader has learned from one peer's responses to heartbeats. */
 export class PeerTiming {
-  /** Covers the peer's machine and the round trip. Undefined before its first response. */
+  /** Covers the peer's machine and the round trip. Undefined until the round trip is known. */
   slowdown: number | undefined
   /** Whether the peer ignores the timing in heartbeats. */
   isOlderRelease = false
   readonly #roundTrip = new RoundTrip()
+  #sampleCount = 0
+  #sampledMs = Number.NEGATIVE_INFINITY
 
+  /**
+   * A peer that resumes after a pause answers many old heartbeats at once, which must not pass for a slow
+   * network. So, as in TCP, each round trip gives only one sample, and a single long sample proves nothing.
+   */
   record({ timing }: HeartbeatResponse, nowMs: number, options: TimingOptions): void {
     this.isOlderRelease = timing === undefined
-    if (timing) this.#roundTrip.record(nowMs - timing.sentMs)
-    this.slowdown = Math.max(timing?.slowdown ?? 1, this.#roundTrip.slowdownFor(options.electionTimeoutMs))
+    if (timing && timing.sentMs >= this.#sampledMs) {
+      this.#roundTrip.record(nowMs - timing.sentMs)
+      this.#sampleCount += 1
+      this.#sampledMs = nowMs
+    }
+    const network = this.#roundTrip.slowdownFor(options.electionTimeoutMs)
+    if (network === 1 || this.#sampleCount > 1) this.slowdown = Math.max(timing?.slowdown ?? 1, network)
   }
 }

@@ -71,6 +71,28 @@ void t.test('failover under traffic stays fast, however often members were froze
   }
 })
 
+void t.test('failover is fast although the only other voter has just resumed', async (t) => {
+  for (const isLeaderNew of [false, true])
+    for (const afterMs of [2, 10, 20]) {
+      const cluster = new SimCluster({ seed: 2n, size: 3 })
+      const { world } = cluster
+      const first = await cluster.awaitLeader()
+      const [follower, other] = cluster.members.filter((member) => member !== first)
+      const process = defined(follower?.process, 'a follower')
+      await cluster.load(500, 10)
+      world.pause(process)
+      if (isLeaderNew) first.node?.transferLeadership(other?.member.id).catch(t.error)
+      await cluster.load(11_020, 10)
+      t.equal(cluster.leader(), isLeaderNew ? other : first)
+      world.resume(process)
+      await world.run(afterMs)
+      // A read makes the leader send a heartbeat, with the slowdown that it has measured.
+      cluster.leader()?.node?.readIndex(() => {})
+      const tookMs = await failOver(cluster)
+      t.ok(tookMs < 800, `took ${tookMs} ms, ${afterMs} ms after the pause`)
+    }
+})
+
 void t.test('an idle leader that is partitioned steps down, and is replaced, within a second', async (t) => {
   for (let offsetMs = 0; offsetMs < 400; offsetMs += 80) {
     const cluster = new SimCluster({ seed: 3n, size: 3 })
