@@ -8,8 +8,9 @@
  */
 import { serviceAccounts } from '../api/core/service-account.ts'
 import { fieldOf } from '../api/meta/json.ts'
-import { internalError, isAlreadyExists, isNotFound } from '../api/meta/status.ts'
+import { ApiError, internalError, isAlreadyExists, isNotFound } from '../api/meta/status.ts'
 import type { Clock } from '../platform/clock.ts'
+import { NetworkError } from '../platform/network.ts'
 import { deadlinesMs } from '../platform/timeouts/liveness.ts'
 import { untilAborted } from '../platform/async/signals.ts'
 import type { ComponentClient, CallOptions, ClientPlatform, Fence } from './api-client.ts'
@@ -96,7 +97,7 @@ class AccountToken {
     this.#account = account
   }
 
-  /** @throws ApiError, NetworkError */
+  /** @throws NetworkError */
   get(signal: AbortSignal | undefined, fence: Fence | undefined): string | Promise<string> {
     if (this.#known && this.#clock.monotonicMs() < this.#known.renewAtMs) return this.#known.text
     return this.#wait(signal, fence)
@@ -132,9 +133,21 @@ class AccountToken {
 
   async #fetch(options: CallOptions): Promise<string> {
     const requestedMs = this.#clock.monotonicMs()
-    const text = await this.#request(options)
+    const text = await this.#request(options).catch((error: unknown) => {
+      throw error instanceof ApiError ? this.#unsent(error) : error
+    })
     this.#known = { text, renewAtMs: requestedMs + tokenSeconds * 1000 * renewAfterShare }
     return text
+  }
+
+  /**
+   * The error for a request that got no token. The caller would take the refusal itself for the response to
+   * its own request, and a 404 would then mean that its object is gone.
+   */
+  #unsent(cause: ApiError): NetworkError {
+    const { namespace, name } = this.#account
+    const message = `cannot get a token for the ServiceAccount ${namespace}/${name}: ${cause.message}`
+    return new NetworkError({ code: 'ENOTOKEN', message, maybeDelivered: false, cause })
   }
 
   async #request(options: CallOptions): Promise<string> {
