@@ -73,7 +73,7 @@ void t.test('failover under traffic stays fast, however often members were froze
 
 void t.test('failover is fast although the only other voter has just resumed', async (t) => {
   for (const isLeaderNew of [false, true])
-    for (const afterMs of [2, 10, 20]) {
+    for (let pauseMs = 3000; pauseMs < 3100; pauseMs += 10) {
       const cluster = new SimCluster({ seed: 2n, size: 3 })
       const { world } = cluster
       const first = await cluster.awaitLeader()
@@ -82,14 +82,14 @@ void t.test('failover is fast although the only other voter has just resumed', a
       await cluster.load(500, 10)
       world.pause(process)
       if (isLeaderNew) first.node?.transferLeadership(other?.member.id).catch(t.error)
-      await cluster.load(11_020, 10)
+      await cluster.load(pauseMs, 10)
       t.equal(cluster.leader(), isLeaderNew ? other : first)
       world.resume(process)
-      await world.run(afterMs)
+      await world.run(10)
       // A read makes the leader send a heartbeat, with the slowdown that it has measured.
       cluster.leader()?.node?.readIndex(() => {})
       const tookMs = await failOver(cluster)
-      t.ok(tookMs < 800, `took ${tookMs} ms, ${afterMs} ms after the pause`)
+      t.ok(tookMs < 800, `took ${tookMs} ms, after a pause of ${pauseMs} ms`)
     }
 })
 
