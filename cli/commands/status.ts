@@ -27,20 +27,9 @@ export const status: Subcommand = {
         choose(async (shell) => {
           const flags = command.opts<ClusterFlags & { output: string; json?: boolean }>()
           const { platform, found } = openSelectedCluster(shell, flags)
-          const reported = await readStatus(shell, platform, found)
-          if (reported === undefined) {
-            const { message, found: seen, fixes } = notRunning(found)
-            throw new CliError({
-              code: 'E_NOT_RUNNING',
-              message,
-              found: seen,
-              fixes,
-              exitCode: exitCodes.noQuorum,
-            })
-          }
           // Under sudo the supervisor's kubeconfig is root's, and the user has a copy.
           const current = {
-            ...(await withAdmissionProblem(platform, found, reported)),
+            ...(await withAdmissionProblem(platform, found, () => requireStatus(shell, platform, found))),
             kubeconfig: clusterPaths(found.dir).kubeconfig,
           }
           const limitations = limitationsOf(platform, found)
@@ -54,6 +43,14 @@ export const status: Subcommand = {
         }),
       )
   },
+}
+
+/** @throws CliError E_NOT_RUNNING */
+async function requireStatus(shell: Shell, platform: Platform, found: FoundCluster): Promise<ClusterStatus> {
+  const reported = await readStatus(shell, platform, found)
+  if (reported !== undefined) return reported
+  const { message, found: seen, fixes } = notRunning(found)
+  throw new CliError({ code: 'E_NOT_RUNNING', message, found: seen, fixes, exitCode: exitCodes.noQuorum })
 }
 
 /** Undefined if the cluster is not running. Waits for a watchdog that is replacing the supervisor. */

@@ -1,7 +1,9 @@
 import t from 'tap'
 import { ServerWorld } from '../../apiserver/server.fixture.ts'
 import { defined } from '../../lib/platform/assert.ts'
-import { findProblem } from './admission-check.ts'
+import { trusted } from '../../lib/api/meta/json.ts'
+import { FakeClock } from '../host/testing/fakes.ts'
+import { findProblem, withAdmissionProblem } from './admission-check.ts'
 
 const api = '/apis/admissionregistration.k8s.io/v1'
 const rule = { apiGroups: [''], apiVersions: ['v1'], operations: ['CREATE'], resources: ['pods'] }
@@ -89,3 +91,21 @@ t.test(
     await world.close()
   },
 )
+
+t.test('a quorum that is lost during a slow dry run is not reported as present', async (t) => {
+  const clock = new FakeClock()
+  const lost = { quorum: false, problems: [{ code: 'no-quorum' }] }
+  let current: object = { quorum: true, problems: [] }
+  const request = ({ signal }: { signal: AbortSignal }) => {
+    current = lost
+    return new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
+  }
+  const network = { httpClient: () => ({ request, close: () => {} }) }
+  const status = withAdmissionProblem(
+    trusted({ clock, network, files: { readText: () => '' } }),
+    trusted({ dir: '/cluster', cluster: { basePort: 6443 } }),
+    async () => trusted(current),
+  )
+  await clock.advance(10_000)
+  t.same(await status, lost)
+})

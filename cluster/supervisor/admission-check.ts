@@ -37,9 +37,22 @@ const configurations = ['mutatingwebhookconfiguration', 'validatingwebhookconfig
 export async function withAdmissionProblem(
   platform: Platform,
   found: FoundCluster,
-  status: ClusterStatus,
+  readStatus: () => Promise<ClusterStatus>,
 ): Promise<ClusterStatus> {
-  if (isWorker(found.cluster) || status.problems.some(({ code }) => otherCauses.test(code))) return status
+  const before = await readStatus()
+  if (isWorker(found.cluster) || hasOtherCause(before)) return before
+  const startMs = platform.clock.monotonicMs()
+  const problems = await probe(platform, found)
+  // A slow dry run may be the first sign of a failure that the status did not show yet.
+  const status = platform.clock.monotonicMs() - startMs < deadlinesMs.ping ? before : await readStatus()
+  return hasOtherCause(status) ? status : { ...status, problems: [...problems, ...status.problems] }
+}
+
+function hasOtherCause({ problems }: ClusterStatus): boolean {
+  return problems.some(({ code }) => otherCauses.test(code))
+}
+
+async function probe(platform: Platform, found: FoundCluster): Promise<readonly ReportedProblem[]> {
   const tls = clusterIdentity(platform.files, found.dir, 'admin')
   const client = platform.network.httpClient({ tls, connectTimeoutMs: deadlinesMs.handshake })
   const request: Request = async (method, path, body) => {
@@ -48,10 +61,10 @@ export async function withAdmissionProblem(
     return await fetchText({ clock: stretched(platform.clock) }, client, call)
   }
   try {
-    return { ...status, problems: [...(await findProblem(request)), ...status.problems] }
+    return await findProblem(request)
   } catch (error) {
     // The other problems cover an API that does not respond at all.
-    if (error instanceof NetworkError || error instanceof DeadlineExceeded) return status
+    if (error instanceof NetworkError || error instanceof DeadlineExceeded) return []
     throw error
   } finally {
     client.close()

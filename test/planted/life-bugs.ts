@@ -29,8 +29,8 @@ export const lifeBugs: readonly SourcePatch[] = [
   {
     name: 'status-does-not-ask-whether-admission-works',
     file: 'cluster/supervisor/admission-check.ts',
-    find: '...(await findProblem(request)),',
-    replace: '',
+    find: 'return await findProblem(request)',
+    replace: 'return []',
   },
 ]
 

@@ -97,7 +97,7 @@ async function command(
       .act(args.includes('--power-off') ? 'power-off' : action, second)
       .then((acted) => ({ ...ok, acted }))
   if (name === 'status') {
-    const status = await withAdmissionProblem(platform, found, await control.status())
+    const status = await withAdmissionProblem(platform, found, () => control.status())
     const { quorum, problems } = status
     for (const { message } of problems) hooks.onNote(message)
     return { isOk: quorum, advice: problems.map(({ fixes }) => fixes), status }
