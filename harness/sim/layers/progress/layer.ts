@@ -15,6 +15,7 @@ import {
   startSimScheduler,
 } from '../../../../cluster/library/simulated/components.ts'
 import { ProgressProbe } from '../../../../lib/faults/progress/progress-probe.ts'
+import { isOfKind } from '../../../../lib/faults/active/fault-target.ts'
 import { describeGap, type ProgressKind } from '../../../../lib/faults/progress/progress-record.ts'
 import type { Component } from '../../../../lib/platform/platform.ts'
 import { seededRandom } from '../../../../lib/platform/random.ts'
@@ -41,8 +42,14 @@ interface ProgressScenario extends BaseScenario {
 /**
  * How long work may take. A kill and the end of an outage are noticed at once (`prompt`). Any other failure
  * is noticed only by a timeout (`silent`).
+ *
+ * Only the apiserver that serves a holder's watch of its Lease sees the holder's connection close. If both
+ * are killed together (`unwitnessed`), the sign is an overdue renewal, after 2 s and 0.7 s of confirming
+ * reads. Source: docs/decisions/fenced-leaders.md, "How a standby detects a failure".
  */
-const boundsMs = { prompt: 2000, silent: 5000 }
+const boundsMs = { prompt: 2000, unwitnessed: 3200, silent: 5000 }
+/** An apiserver needs `markMs` to mark the Lease, and a holder `rewatchMs` to watch through another one. */
+const witness = { markMs: 10, rewatchMs: 160 }
 const standbysStartMs = 3000
 const probesStartMs = 5000
 const idleProbeMs = 10_000
@@ -107,16 +114,28 @@ function transitionsOf(schedule: Schedule): readonly number[] {
   return schedule.flatMap(({ atMs, durationMs }) => [atMs, atMs + durationMs])
 }
 
+function boundMsOf({ schedule, isOutage }: ProgressScenario): number {
+  if (isOutage) return boundsMs.prompt
+  if (schedule.some(({ kind }) => kind !== 'kill')) return boundsMs.silent
+  const holders = schedule.filter(({ target }) => firstLeaders.includes(target))
+  const isUnwitnessed = schedule
+    .filter(({ target }) => isOfKind(target, 'apiserver'))
+    .some((lost) =>
+      holders.some(({ atMs }) => atMs > lost.atMs - witness.markMs && atMs < lost.atMs + witness.rewatchMs),
+    )
+  return isUnwitnessed ? boundsMs.unwitnessed : boundsMs.prompt
+}
+
 async function requireProgress(
   simulation: Simulation,
-  { schedule, isOutage }: ProgressScenario,
+  scenario: ProgressScenario,
   kinds: readonly ProgressKind[],
 ): Promise<void> {
+  const { schedule, isOutage } = scenario
   const { world, outside } = simulation
   const random = world.random.fork(`progress ${kinds}`)
   const transitionsMs = transitionsOf(schedule)
-  const isPrompt = isOutage || schedule.every(({ kind }) => kind === 'kill')
-  const boundMs = isPrompt ? boundsMs.prompt : boundsMs.silent
+  const boundMs = boundMsOf(scenario)
   const probe = new ProgressProbe(outside, {
     connect: () => simProbeClient(outside),
     connections: 1,
