@@ -34,6 +34,11 @@ export interface TimingOptions {
  */
 const termsBeforeBackoff = 2
 const backoffMax = 8
+/**
+ * The number of long round trips in a row that show a slow network. Until they have passed, a lost packet can
+ * cause an election.
+ */
+const slowSamplesMin = 2
 
 export class Timing {
   readonly traffic = new TrafficGauge()
@@ -85,7 +90,7 @@ export class PeerTiming {
   slowdown: number | undefined
   /** Whether the peer ignores the timing in heartbeats. */
   isOlderRelease = false
-  readonly #roundTrip = new RoundTrip()
+  readonly #roundTrip = new RoundTrip(slowSamplesMin)
   #sampleCount = 0
   #sampledMs = Number.NEGATIVE_INFINITY
 
@@ -101,6 +106,7 @@ export class PeerTiming {
       this.#sampledMs = nowMs
     }
     const network = this.#roundTrip.slowdownFor(options.electionTimeoutMs)
-    if (network === 1 || this.#sampleCount > 1) this.slowdown = Math.max(timing?.slowdown ?? 1, network)
+    if (network > 1 && this.#sampleCount < slowSamplesMin) return
+    this.slowdown = Math.max(timing?.slowdown ?? 1, network)
   }
 }

@@ -152,6 +152,19 @@ void t.test(
   },
 )
 
+void t.test('the timeouts follow a network that has become slow within three round trips', async (t) => {
+  const cluster = new SimCluster({ seed: 1n, size: 3 })
+  const leader = await cluster.awaitLeader()
+  await cluster.load(1000, 10)
+  setDelay(cluster, 100)
+  await cluster.load(600, 10)
+  // TCP holds back all messages for this long when it has to repeat a packet twice.
+  cluster.isolate(leader)
+  await cluster.load(900, 10)
+  t.equal(termOf(cluster), 1)
+  t.ok(leader.isLeader)
+})
+
 void t.test('a starved member costs a healthy cluster at most one election', async (t) => {
   const cluster = new SimCluster({ seed: 5n, size: 3 })
   const first = await cluster.awaitLeader()

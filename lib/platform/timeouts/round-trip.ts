@@ -1,15 +1,20 @@
 /** Estimates the round-trip time to a peer, so that timeouts can suit a distant one. */
 import { toSlowdown } from './slowdown.ts'
 
-const samplesMax = 5
 /** TCP needs about this many round trips to repair several losses in a row. */
 const roundTripsPerTimeout = 8
 
 export class RoundTrip {
   readonly #samplesMs: number[] = []
+  readonly #samplesMax: number
+
+  /** The estimate is based on the last `samplesMax` samples. */
+  constructor(samplesMax = 5) {
+    this.#samplesMax = samplesMax
+  }
 
   record(durationMs: number): void {
-    if (this.#samplesMs.push(durationMs) > samplesMax) this.#samplesMs.shift()
+    if (this.#samplesMs.push(durationMs) > this.#samplesMax) this.#samplesMs.shift()
   }
 
   /**
