@@ -248,6 +248,36 @@ t.test('an object that keeps changing loses its finalizer, but not one that was 
   t.same(map?.metadata.finalizers, ['added'])
 })
 
+t.test('a pod that keeps changing gets a condition, although Go gives the others null fields', async (t) => {
+  const ready = { type: 'Ready', status: 'True' }
+  const target = { type: 'DisruptionTarget', status: 'True' }
+  let attempts = 0
+  const { world, api } = await setUp((setup) =>
+    setup.reconcileEach(pods, {
+      name: 'pods',
+      reconcile: async (context, pod) => {
+        const { conditions = [] } = pod.status
+        if (conditions.length !== 1) return
+        await context.irreversibly(() => {
+          const labels = { seen: String(api.version) }
+          api.change(pods, 'default', 'a', (live) => ({ ...live, metadata: { ...live.metadata, labels } }))
+        })
+        attempts += 1
+        await context.setFields(pods, pod, { status: { conditions: [...conditions, target] } })
+      },
+    }),
+  )
+  api.set(pods, {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { name: 'a' },
+    spec: { containers: [{ name: 'web', image: 'web' }] },
+    status: { conditions: [ready] },
+  })
+  await world.run(20_000)
+  t.same([api.get(pods, 'default', 'a')?.status.conditions, attempts], [[ready, target], 4])
+})
+
 t.test('a write after the read of a further cache waits for that cache too', async (t) => {
   const { map, fatalErrors } = await reconcileMap(async (context, map, api) => {
     await context.irreversibly(() => {

@@ -7,7 +7,9 @@
  * bypass the barrier, because every later write of the run throws too.
  */
 import type { Resource } from '../../lib/api/kind.ts'
+import { inGoForm } from '../../lib/api/meta/go-form.ts'
 import { fieldOf, isArray } from '../../lib/api/meta/json.ts'
+import { definitionByGvk } from '../../lib/api/meta/schema.ts'
 import { conflict, failedValidation, isConflict, isInvalid } from '../../lib/api/meta/status.ts'
 import type { Persisted } from '../../lib/api/persisted.ts'
 import type {
@@ -175,7 +177,7 @@ async function setFields<T extends ApiObject>(
 ): Promise<Persisted<T> | undefined> {
   const { namespace, name, uid } = object.metadata
   const isBusy = run.isBusy(uid)
-  const patch = isBusy ? guardedPatch(object, fields) : mergePatch(object, fields)
+  const patch = isBusy ? guardedPatch({ resource, object }, fields) : mergePatch(object, fields)
   const options: PatchOptions = {
     type: isBusy ? 'json' : 'merge',
     subresource: fields.status && 'status',
@@ -204,12 +206,18 @@ function mergePatch({ metadata: { uid, resourceVersion } }: ApiObject, fields: F
 }
 
 /** A JSON patch that applies to any version in which the fields still have the values that were read. */
-function guardedPatch(object: ApiObject, fields: Fields): readonly object[] {
+function guardedPatch<T extends ApiObject>(
+  { resource, object }: Judged<T>,
+  fields: Fields,
+): readonly object[] {
+  // An apiserver tests the object as Go serializes it, where a condition has `lastProbeTime: null`.
+  const definition = definitionByGvk(resource)
+  const document = inGoForm(object, definition && { kind: 'struct', name: definition.name })
   const operations: object[] = [{ op: 'test', path: '/metadata/uid', value: object.metadata.uid }]
   for (const [part, values] of Object.entries(fields))
     for (const [field, value] of Object.entries(values)) {
       const path = `/${part}/${field}`
-      operations.push({ op: 'test', path, value: fieldOf(fieldOf(object, part), field) ?? null })
+      operations.push({ op: 'test', path, value: fieldOf(fieldOf(document, part), field) ?? null })
       operations.push({ op: 'add', path, value: orNull(value) })
     }
   return operations

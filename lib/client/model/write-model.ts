@@ -10,7 +10,7 @@ import { asKind } from '../../api/meta/as-kind.ts'
 import { decodeValue } from '../../api/meta/codec.ts'
 import { setCondition } from '../../api/meta/conditions.ts'
 import type { FieldError } from '../../api/meta/field-error.ts'
-import { withReturnedFields } from '../../api/meta/go-form.ts'
+import { inGoForm, withReturnedFields } from '../../api/meta/go-form.ts'
 import { deepClone, deepEqual, trusted, valueAt, withFields, withValueAt } from '../../api/meta/json.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
 import { applyServerSide } from '../../api/meta/patch/apply.ts'
@@ -213,7 +213,8 @@ function patched(write: ApiWrite, before: KubeObject, context: WriteContext): Ku
   const { kind, options } = write
   const patch = deepClone(write.body)
   if (options.type === 'apply') return applied(write, before, context)
-  if (options.type === 'json') return decoded(kind, applyJsonPatch(before, patch))
+  if (options.type === 'json')
+    return decoded(kind, applyJsonPatch(inGoForm(before, { kind: 'struct', name: kind.definition }), patch))
   if (options.type !== 'strategic') return decoded(kind, applyMergePatch(before, patch))
   return decoded(kind, applyStrategicMergePatch(before, patch, schemaDefinitionOf(kind.definition)))
 }
