@@ -213,8 +213,11 @@ function patched(write: ApiWrite, before: KubeObject, context: WriteContext): Ku
   const { kind, options } = write
   const patch = deepClone(write.body)
   if (options.type === 'apply') return applied(write, before, context)
-  if (options.type === 'json')
-    return decoded(kind, applyJsonPatch(inGoForm(before, { kind: 'struct', name: kind.definition }), patch))
+  if (options.type === 'json') {
+    const document = inGoForm(before, { kind: 'struct', name: kind.definition })
+    const result = applyJsonPatch(document, patch)
+    return deepEqual(result, document) ? before : decoded(kind, result)
+  }
   if (options.type !== 'strategic') return decoded(kind, applyMergePatch(before, patch))
   return decoded(kind, applyStrategicMergePatch(before, patch, schemaDefinitionOf(kind.definition)))
 }
