@@ -35,6 +35,9 @@ const names = [
   'leases-run-on-the-wall-clock',
 ]
 
+/** What `skedia check --json` prints: a verdict, or an error with its `code`. */
+type CheckOutput = Verdict & { readonly command: string; readonly warnings: string[]; readonly code?: string }
+
 export interface DetectionOptions {
   readonly only: string
   readonly port: number
@@ -67,14 +70,19 @@ async function build(bug: Bug | undefined): Promise<string> {
 function check(
   { target, port, name = target }: { readonly target: string; readonly port: number; readonly name?: string },
   directory: string,
-): Verdict['result'] {
+): Verdict['result'] | undefined {
   const flags = ['--target', target, '--base-port', String(port), '--runs', directory, '--json']
   const { stdout, stderr } = spawnSync(process.execPath, ['bin/skedia.js', 'check', ...flags], {
     env: { ...process.env, SKEDIA_DIST: directory },
     encoding: 'utf8',
   })
   rmSync(directory, { recursive: true })
-  const run: Verdict & { readonly command: string; readonly warnings: string[] } = JSON.parse(stdout || '{}')
+  const run: CheckOutput = JSON.parse(stdout || '{}')
+  // A planted bug can break the cluster before the check has begun. That does not count as found.
+  if (run.code === 'E_NOT_READY' && name !== target) {
+    printRow([name, 'no verdict', 'the cluster did not start'])
+    return undefined
+  }
   if (!run.result) throw new Error(`the check gave no verdict: ${stdout}${stderr}`)
   const details = [run.violations[0]?.message ?? run.doubts, run.warnings, run.command].flat()
   printRow([name, run.result, details.join('; ')])
