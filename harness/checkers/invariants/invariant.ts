@@ -42,8 +42,11 @@ export interface ControllerInvariant {
   /** Checked on each call of a storage driver when it is sent, because no change in the log records it. */
   readonly checkCall?: (method: unknown, request: unknown, view: ComponentView) => ReadProblem
   /** Describes what the component has yet to do. After the faults, a run waits until nothing is left. */
-  readonly findPendingWork?: (objects: ObjectLog, wallMs: number) => ReadProblem
+  readonly findPendingWork?: (objects: ObjectLog, wallMs: number, sinceRestartMs: SinceRestart) => ReadProblem
 }
+
+/** The time since a process last restarted, or infinity if it never has. */
+export type SinceRestart = (process: string) => number
 
 export function on<T extends ApiObject>(
   kind: Kind<T>,

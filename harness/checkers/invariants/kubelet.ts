@@ -102,11 +102,17 @@ function specProblem(pod: Pod, wallMs: number): ReadProblem {
   )
 }
 
-/** Whether the pod ends by itself. */
-function isFinite(pod: Pod): boolean {
-  const { spec } = pod
+/**
+ * Whether the pod must end by itself. A kubelet that restarts does not repeat a postStart hook, so a failing
+ * hook may never end a pod that began before `restartedMs`.
+ * Source: kubelet `kuberuntime_container.go`, where only startContainer runs the hook.
+ */
+function isFinite(pod: Pod, restartedMs: number): boolean {
+  const { spec, status } = pod
   const { command, livenessProbe, lifecycle, restartPolicy = spec.restartPolicy } = spec.containers[0] ?? {}
-  const exits = !command?.includes('serve') || fails(livenessProbe) || fails(lifecycle?.postStart)
+  const isHookFatal =
+    fails(lifecycle?.postStart) && (parseApiTime(status.startTime) ?? Infinity) > restartedMs
+  const exits = !command?.includes('serve') || fails(livenessProbe) || isHookFatal
   return (
     (exits && restartPolicy !== 'Always') || spec.activeDeadlineSeconds !== undefined || isInadmissible(pod)
   )
@@ -129,7 +135,7 @@ export const kubeletInvariant: ControllerInvariant = {
       )
     }),
   ],
-  findPendingWork: (objects) =>
+  findPendingWork: (objects, wallMs, sinceRestartMs) =>
     firstProblem(objects.list(pods), (pod) => {
       if (objects.get(nodes, assignedNodeOf(pod)) && !hasKubelet(objects, assignedNodeOf(pod)))
         return undefined
@@ -145,8 +151,9 @@ export const kubeletInvariant: ControllerInvariant = {
       const isDamaged =
         pod.spec.restartPolicy === 'Never' &&
         pod.status.containerStatuses?.some(({ state }) => state?.terminated)
+      const restartedMs = wallMs - sinceRestartMs(assignedNodeOf(pod))
       return unless(
-        !isFinite(pod) && (isDamaged || (isUp && isCurrent)),
+        !isFinite(pod, restartedMs) && (isDamaged || (isUp && isCurrent)),
         `is ${pod.status.phase} and has not reached its final state`,
       )
     }) ??

@@ -12,6 +12,7 @@ import {
   unless,
   ComponentView,
   changeTermOf,
+  type SinceRestart,
 } from './invariant.ts'
 import { type DecisionStart, isIrreversible, isIrreversibleCall } from './irreversible.ts'
 import type { Violate } from '../verdict.ts'
@@ -126,9 +127,10 @@ export function findPendingWork(
   objects: ObjectLog,
   components: readonly string[],
   wallMs: number,
+  sinceRestartMs: SinceRestart = () => Infinity,
 ): ReadProblem {
   for (const name of components) {
-    const problem = invariants[name]?.findPendingWork?.(objects, wallMs)
+    const problem = invariants[name]?.findPendingWork?.(objects, wallMs, sinceRestartMs)
     if (problem !== undefined) return `${name}: ${problem}`
   }
   return undefined

@@ -129,8 +129,10 @@ export class ActionPlayback {
    */
   async converge(findMore: () => UnmetCondition | Promise<UnmetCondition> = () => undefined): Promise<void> {
     const { objects, components } = this.#options
+    const { outside, slots } = this.#simulation
+    const sinceRestartMs = (process: string): number => slots.get(process)?.sinceRestartMs ?? Infinity
     const workOf = (names: readonly string[]) =>
-      findPendingWork(objects, names, this.#simulation.outside.clock.wallMs())
+      findPendingWork(objects, names, outside.clock.wallMs(), sinceRestartMs)
     const ofUsers = () =>
       this.#phase === 'done' ? this.#users.findProblem() : `the users are still ${this.#phase}`
     await this.#simulation.eventually(

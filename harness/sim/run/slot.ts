@@ -32,6 +32,7 @@ export class Slot {
   /** The number of faults that keep the process down. */
   #holds = 0
   #resumedMs = Number.NEGATIVE_INFINITY
+  readonly #startsMs: number[] = []
 
   constructor(world: SimWorld, options: SlotOptions) {
     this.#world = world
@@ -49,8 +50,14 @@ export class Slot {
     return this.#incarnation?.process.isPaused ? 0 : this.#world.nowMs - this.#resumedMs
   }
 
+  /** The time since its last restart, or infinity if it has started only once. */
+  get sinceRestartMs(): number {
+    return this.#world.nowMs - Math.max(...this.#startsMs.slice(1))
+  }
+
   start(): void {
     if (this.#incarnation || this.#holds > 0) return
+    this.#startsMs.push(this.#world.nowMs)
     const { name, machine } = this
     const process = this.#world.startProcess({
       name,
