@@ -12,7 +12,7 @@ import { pods } from '../../lib/api/core/pod.ts'
 import { replicationControllers } from '../../lib/api/core/replication-controller.ts'
 import type { Kind } from '../../lib/api/kind.ts'
 import { anyKind } from '../../lib/api/meta/kind-definition.ts'
-import type { ApiObject } from '../../lib/client/index.ts'
+import { type ApiObject, objectKey } from '../../lib/client/index.ts'
 import { sampleImageOf, replicated, sampleTemplateOf, versions } from './manifests.ts'
 import type { SimUser } from './user.ts'
 import { eitherBoolean, rarely, type WorkloadVerb, verb, type SimWorkload } from './workload.ts'
@@ -347,8 +347,15 @@ export const jobsWorkload: SimWorkload = {
           ({ type, lastTransitionTime = '' }) =>
             ['Complete', 'Failed'].includes(type) && lastTransitionTime <= creationTimestamp,
         )
+    // A later deletion can replace the finalizer while the patch that orphans a pod is still in flight.
+    const mayBeOrphaned = ({ namespace, ownerReferences = [] }: ApiObject['metadata']): boolean =>
+      ownerReferences.every(({ name, uid }) =>
+        user.context.objects
+          .states(jobs, objectKey(namespace, name), 0)
+          .some((job) => job?.metadata.uid === uid && job.metadata.finalizers?.includes('orphan')),
+      )
     for (const { metadata } of restarting())
-      if (!metadata.ownerReferences?.length || isLate(metadata)) await user.delete(pods, metadata.name)
+      if (mayBeOrphaned(metadata) || isLate(metadata)) await user.delete(pods, metadata.name)
   },
 }
 
