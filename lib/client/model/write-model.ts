@@ -276,7 +276,7 @@ function updated(write: ApiWrite, given: KubeObject, before: KubeObject): KubeOb
   const system = { name, namespace, uid, resourceVersion, generation, creationTimestamp }
   const kept = withMetadata(given, { ...system, deletionTimestamp, deletionGracePeriodSeconds })
   refuseInvalid(write, () => metadataProblems(write, given.metadata, before.metadata))
-  if (subresource === 'status') {
+  if (subresource === 'status' || subresource === 'eviction') {
     const fixed = Object.fromEntries((kind.statusKeeps ?? []).map((field) => [field, before.metadata[field]]))
     const next = withMetadata({ ...before, metadata: kept.metadata, status: kept['status'] }, fixed)
     const object = completed(kind, kind.prepareForStatusUpdate?.(next, before) ?? next)
