@@ -96,15 +96,28 @@ function policyProblem(
 
 /**
  * The garbage collector keeps a record of each owner that orphans its dependents. An object that referred to
- * the owner when it was recorded must not be deleted because of that reference.
+ * the owner when it was recorded must not be deleted because of that reference, unless a second deletion has
+ * replaced the owner's policy.
+ * Source: k8s.io/apiserver registry/generic/registry/store.go, deletionFinalizersForGarbageCollection.
  */
-function orphanProblem({ kind, key, before }: ObjectChange, { objects }: ComponentView): ReadProblem {
+function orphanProblem({ kind, key, before }: ObjectChange, view: ComponentView): ReadProblem {
   if (isCommon(kind)) return undefined
+  const { objects } = view
   const records = objects.history(configMaps, orphanedOwnersKey)
-  const owner = before?.metadata.ownerReferences?.find(({ uid }) => {
+  const owner = before?.metadata.ownerReferences?.find((reference) => {
+    const { uid } = reference
     const recorded = records.find(({ after }) => after?.data?.[uid] !== undefined)
-    const states = recorded && objects.states(kind, key, recorded.revision).slice(0, -1)
-    return states?.every((state) => state?.metadata.ownerReferences?.some((each) => each.uid === uid))
+    if (!recorded) return false
+    const finalizersSince = (revision: number) =>
+      ownerStates(objects, before, reference, revision).map((state) => state?.metadata.finalizers ?? [])
+    const isReplaced =
+      !finalizersSince(recorded.revision)[0]?.includes('orphan') ||
+      finalizersSince(Math.min(recorded.revision, view.horizon)).flat().includes('foregroundDeletion')
+    const states = objects.states(kind, key, recorded.revision).slice(0, -1)
+    return (
+      !isReplaced &&
+      states.every((state) => state?.metadata.ownerReferences?.some((each) => each.uid === uid))
+    )
   })
   return owner && `was deleted although ${owner.kind} ${owner.name} had orphaned it`
 }
