@@ -33,6 +33,7 @@ import { Slot } from '../../run/slot.ts'
 import { FakeNodeContainers } from './containers.ts'
 import { LeaseHolders } from './lease-holders.ts'
 import { ModelProxy } from './model-proxy.ts'
+import { PendingRetries } from './pending-retries.ts'
 
 /** The cluster is quiet after this long without a change. It exceeds any workload's `minReadySeconds`. */
 const quietMs = 1500
@@ -77,6 +78,7 @@ export class ControllersCluster {
   readonly #proxy: ModelProxy | undefined
   readonly #containers: FakeNodeContainers
   readonly #playback: ActionPlayback
+  readonly #retries: PendingRetries
 
   /** Only the controllers that the actions need are enabled. */
   constructor(simulation: Simulation, options: ControllersClusterOptions) {
@@ -85,6 +87,7 @@ export class ControllersCluster {
     const controllers = [...new Set(['node-lifecycle-controller', ...(options.controllers ?? []), ...needed])]
     this.#simulation = simulation
     this.#options = options
+    this.#retries = new PendingRetries(simulation, faults)
     this.leaseHolders = new LeaseHolders(simulation, objects)
     this.races = new Races(simulation, {
       objects,
@@ -167,6 +170,7 @@ export class ControllersCluster {
       // Wait until the faults' delays are over. A component that waits for a lost response is quiet but not
       // done.
       if (simulation.world.nowMs < faults.recoveredMs() + waitMs) return 'a fault still has effects'
+      if (simulation.world.nowMs < this.#retries.dueMs + quietMs) return 'a reconcile waits for its retry'
       const last = objects.changes.findLast(isSignificant)
       const isQuiet = !last || simulation.world.nowMs - last.atMs > waitMs
       if (!isQuiet) return `${last.kind.kind} ${last.key} keeps changing`
@@ -235,7 +239,7 @@ export class ControllersCluster {
         )
       const recordingPlatform = this.#playback.writes.recordUrls(platform, name)
       return {
-        platform: withErrorsAsViolations(this.#simulation, recordingPlatform, process),
+        platform: withErrorsAsViolations(this.#simulation, this.#retries.watch(recordingPlatform), process),
         name,
         apiservers: planeNames.apiservers,
         wrap,
