@@ -104,6 +104,20 @@ export const planeBugs: readonly SourcePatch[] = [
     workload: 'ownership',
   },
   {
+    name: 'the-collector-ignores-the-record-of-orphaned-owners',
+    file: 'controllers/garbage-collector/controller.ts',
+    find: "? 'orphaning' : 'dangling'",
+    replace: "? 'dangling' : 'dangling'",
+    workload: 'custom-owners',
+  },
+  {
+    name: 'a-failed-post-start-hook-is-ignored',
+    file: 'kubelet/containers/container-start.ts',
+    find: 'await runPostStart(context, request, id)',
+    replace: 'undefined',
+    workload: 'containers',
+  },
+  {
     name: 'the-collector-does-not-wait-for-discovered-kinds',
     file: 'controllers/framework/all-kinds.ts',
     find: '...this.#common, ...kinds,',
