@@ -1,6 +1,6 @@
 /**
- * Tells until when a controller may be waiting to retry a key. Events can repeat a failing reconcile many times
- * in a second, and each failure doubles the delay, so a retry can be due long after the faults have ended.
+ * Tells until when a controller may be waiting to retry a key. Events can repeat a failing reconcile many
+ * times in a second, and each failure doubles the delay, so a retry can be due long after the faults.
  * Source: client-go util/workqueue, ItemExponentialFailureRateLimiter.
  */
 import type { Log } from '../../../../lib/platform/log.ts'
