@@ -72,7 +72,13 @@ export class FailureTrials {
 
   #newNemesis(): Nemesis {
     const target = outsideTarget(this.#cluster, supervisorTarget(this.control))
-    return new Nemesis({ clock: this.#cluster.platform.clock, target })
+    // The status names no leader while the leader is too busy to answer a health probe.
+    const resolve = (name: string) =>
+      this.#cluster.waitFor(`a process that is ${name}`, testTimeoutMs / 3, async () => {
+        const holders = await target.resolve(name)
+        return holders.length > 0 ? holders : undefined
+      })
+    return new Nemesis({ clock: this.#cluster.platform.clock, target: { ...target, resolve } })
   }
 
   /** Waits until every process is ready and all work goes on. */
