@@ -111,6 +111,16 @@ export const planeBugs: readonly SourcePatch[] = [
     workload: 'custom-owners',
   },
   {
+    name: 'the-collector-releases-an-owner-before-it-records-it',
+    file: 'controllers/garbage-collector/orphaning.ts',
+    find: 'if (missing.length > 0) await collector.orphaned.add(',
+    replace: `const kind = await collector.resolver.resolve(owner, owner.uid)
+      const live = kind && (await readLive(context.client, kind, owner))
+      if (live) await context.removeFinalizer(kind, live, orphanFinalizer)
+      if (missing.length > 0) await collector.orphaned.add(`,
+    workload: 'custom-owners',
+  },
+  {
     name: 'a-failed-post-start-hook-is-ignored',
     file: 'kubelet/containers/container-start.ts',
     find: 'await runPostStart(context, request, id)',

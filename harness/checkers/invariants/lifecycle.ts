@@ -96,8 +96,9 @@ function policyProblem(
 
 /**
  * The garbage collector keeps a record of each owner that orphans its dependents. An object that referred to
- * the owner when it was recorded must not be deleted because of that reference, unless a second deletion has
- * replaced the owner's policy.
+ * the owner when it was recorded must not be deleted because of that reference. A record protects nothing if
+ * it arrives after the orphan finalizer is gone, or if a second deletion replaces the owner's policy.
+ * `collectionProblem` reports a collector that removes the finalizer before it has recorded the owner.
  * Source: k8s.io/apiserver registry/generic/registry/store.go, deletionFinalizersForGarbageCollection.
  */
 function orphanProblem({ kind, key, before }: ObjectChange, view: ComponentView): ReadProblem {
