@@ -8,7 +8,7 @@ import type { RunnerJob } from './jobs.ts'
  * The most files in one batch. Batches do not depend on the machine or on timing, so that a failure can be
  * reproduced.
  */
-const filesMax = 40
+const filesMax = { unit: 40, slow: 8 }
 /** These files end their process, or measure it. */
 const needsOwnProcess = /\bskipFile\(|'node:v8'|\bmemoryUsage\(/
 const v8Flags = [
@@ -21,17 +21,17 @@ const v8Flags = [
 ]
 
 /**
- * Combines unit test jobs into batches. Each batch has the files of one module, and takes the position of its
- * first file in the list.
+ * Combines unit test jobs into batches. Each batch has the files of one step and module, and takes the
+ * position of its first file in the list.
  */
 export function batched(jobs: readonly RunnerJob[]): readonly RunnerJob[] {
   const groups: RunnerJob[][] = []
   const open = new Map<string, RunnerJob[]>()
   for (const job of jobs) {
-    const key = job.step === 'unit' && canShare(job) ? moduleOf(job.name) : job.name
+    const key = canShare(job) && hasUsualPlace(job) ? `${job.step} ${moduleOf(job.name)}` : job.name
     const group = open.get(key) ?? []
     if (group.push(job) === 1) groups.push(group)
-    if (group.length < filesMax) open.set(key, group)
+    if (group.length < (job.step === 'slow' ? filesMax.slow : filesMax.unit)) open.set(key, group)
     else open.delete(key)
   }
   return groups
@@ -42,6 +42,11 @@ export function batched(jobs: readonly RunnerJob[]): readonly RunnerJob[] {
 function canShare({ name, step }: RunnerJob): boolean {
   const isUnitTest = name.endsWith('.test.ts') && (step === 'unit' || step === 'slow')
   return isUnitTest && !needsOwnProcess.test(readFileSync(name, 'utf8'))
+}
+
+/** A batch is scheduled like its first file, so a file that the pool treats specially stays alone. */
+function hasUsualPlace({ cores, isSingleThreaded }: RunnerJob): boolean {
+  return cores === 1 && isSingleThreaded !== true
 }
 
 function batchOf(first: RunnerJob, more: readonly RunnerJob[]): RunnerJob {

@@ -32,16 +32,19 @@ const idleTests = new Set([
   'lib/platform/node/network/living-peers.kernel.test.ts',
   'lib/platform/node/network/silent-peers.kernel.test.ts',
 ])
+/** It only runs simulations, one after another. */
+const corpusTest = 'test/corpus/corpus.slow.test.ts'
 /** One seed of these layers takes as long as a slow test. */
 const slowLayers = new Set(['progress', 'operations', 'life'])
 /** Tests of real processes share ports and addresses, so they run one at a time, beside other jobs. */
 const machineLane = { cores: 1, lane: 'machine', timeoutSeconds: 900 }
+/** These measure what a cluster does with its share of the CPU, so nothing may run beside them. */
+const exclusiveTests = /\/(overload|starved)\.nightly\./
 /**
- * Nothing may run beside these. They measure what a cluster does with its share of the CPU, or expect the
- * verdict of a rollout, which is inconclusive on a starved machine.
+ * These expect the verdict of a rollout, which is inconclusive on a starved machine. Another cluster or a
+ * browser can starve it, but one busy thread cannot.
  */
-const quietTests =
-  /\/(overload|starved)\.nightly\.|^harness\/real\/rollout\/(installation|web-cases)\.|\/rollout\.kernel\./
+const quietTests = /^harness\/real\/rollout\/(installation|web-cases)\.|\/rollout\.kernel\./
 /** These start no cluster, and use no fixed port or address. */
 const portlessTests =
   /^(lib\/platform\/node\/network|kubelet\/(images|runtime\/oci)|test\/(containerd|power-cuts|upstream\/node))\//
@@ -67,15 +70,17 @@ export function quickJobs(times: number): readonly RunnerJob[] {
 /** What `npm run test:full` adds. */
 export function remainingJobs(times: number): readonly RunnerJob[] {
   const slow = unitTests(times).filter(({ step }) => step === 'slow')
-  return [...staticChecks(), ...quietFirst(realTests()), ...slow, ...remainingSimulations(times)]
+  return quietFirst([...staticChecks(), ...realTests(), ...slow, ...remainingSimulations(times)])
 }
 
-/** Gives each quiet test the whole machine. They come first, so that no core idles until a long job ends. */
+/** Exclusive and quiet tests come first, so that they need not wait for a long job to end. */
 function quietFirst(jobs: readonly RunnerJob[]): readonly RunnerJob[] {
+  const exclusive = jobs.filter(({ name }) => exclusiveTests.test(name))
   const quiet = jobs.filter(({ name }) => quietTests.test(name))
   return [
-    ...quiet.map((job) => ({ ...job, cores: Number.POSITIVE_INFINITY })),
-    ...jobs.filter((job) => !quiet.includes(job)),
+    ...exclusive.map((job) => ({ ...job, cores: Number.POSITIVE_INFINITY })),
+    ...quiet.map((job) => ({ ...job, needsQuiet: true })),
+    ...jobs.filter((job) => !exclusive.includes(job) && !quiet.includes(job)),
   ]
 }
 
@@ -157,7 +162,11 @@ function readModuleCount(output: string): JobVerdict {
 
 function unitTests(times: number): readonly RunnerJob[] {
   const limits = { cores: 1, timeoutSeconds: 300 * times }
-  const slow = testFiles('slow', limits).map((job) => (idleTests.has(job.name) ? { ...job, cores: 0 } : job))
+  const slow = testFiles('slow', limits).map((job) => ({
+    ...job,
+    cores: idleTests.has(job.name) ? 0 : 1,
+    isSingleThreaded: job.name === corpusTest,
+  }))
   return [...testFiles('unit', limits), ...slow]
 }
 
@@ -182,9 +191,12 @@ function quickSimulations(times: number): readonly RunnerJob[] {
     })
 }
 
-/** Each layer has a job with at least one seed, which checks that the layer is deterministic. */
+/**
+ * Each layer has a job with at least one seed, which checks that the layer is deterministic. The cheapest
+ * layers come last, so that no core idles at the end.
+ */
 function remainingSimulations(times: number): readonly RunnerJob[] {
-  return simLayers.map((layer) => {
+  return simLayers.toReversed().map((layer) => {
     const last = layer.testSeeds * times
     const first = Math.min(quickSeedsOf(layer) * times + 1, last)
     const flags = ['--layer', layer.name, '--base', String(first), '--seeds', String(last - first + 1)]
@@ -203,6 +215,7 @@ function simulation(name: string, timeoutSeconds: number, ...flags: readonly str
     name,
     args: ['dist/harness/sim/main.js', '--jobs', '1', ...flags],
     cores: 1,
+    isSingleThreaded: true,
     timeoutSeconds,
     read,
   }

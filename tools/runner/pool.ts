@@ -5,6 +5,9 @@ export interface PoolJob {
   readonly cores: number
   /** Jobs in the same lane share ports or addresses, and run sequentially. */
   readonly lane?: string
+  /** Only single-threaded jobs run beside it. */
+  readonly needsQuiet?: boolean
+  readonly isSingleThreaded?: boolean
 }
 
 export async function runPool<Job extends PoolJob>(
@@ -16,7 +19,7 @@ export async function runPool<Job extends PoolJob>(
   const running = new Map<Job, Promise<void>>()
   while (waiting.size + running.size > 0) {
     const others = [...running.keys()]
-    const next = [...waiting].find(({ lane }) => !lane || others.every((other) => other.lane !== lane))
+    const next = [...waiting].find((job) => others.every((other) => canRunTogether(job, other)))
     const busy = others.reduce((sum, job) => sum + job.cores, 0)
     if (next === undefined || (busy > 0 && busy + next.cores > cores)) {
       await Promise.race(running.values())
@@ -28,4 +31,13 @@ export async function runPool<Job extends PoolJob>(
       run(next).finally(() => running.delete(next)),
     )
   }
+}
+
+function canRunTogether(one: PoolJob, other: PoolJob): boolean {
+  if (one.lane !== undefined && one.lane === other.lane) return false
+  return !disturbs(one, other) && !disturbs(other, one)
+}
+
+function disturbs(job: PoolJob, neighbour: PoolJob): boolean {
+  return neighbour.needsQuiet === true && job.isSingleThreaded !== true
 }

@@ -107,7 +107,25 @@ t.test('jobs run in parallel unless they share a lane or need all cores', async 
   t.same(seen, ['a', 'ac', 'cb', 'd', 'e'])
 })
 
-t.test('the nightly run has every nightly file once, and only those that need quiet run alone', async (t) => {
+t.test('only single-threaded jobs run beside a job that needs quiet', async (t) => {
+  const jobs = [
+    { name: 'a', cores: 1, needsQuiet: true },
+    { name: 'b', cores: 1, needsQuiet: true },
+    { name: 'c', cores: 0 },
+    { name: 'd', cores: 1, isSingleThreaded: true },
+    { name: 'e', cores: 1, needsQuiet: true },
+  ]
+  const running = new Set<string>()
+  const seen: string[] = []
+  await runPool(jobs, 4, async ({ name }) => {
+    seen.push([...running.add(name)].join(''))
+    await new Promise((resolve) => setImmediate(resolve))
+    running.delete(name)
+  })
+  t.same(seen, ['a', 'ad', 'db', 'c', 'e'])
+})
+
+t.test('the nightly run has every nightly file once, and those that need spare CPU get it', async (t) => {
   const { jobs } = readPlan(['--nightly'], {})
   const files = jobs.filter(({ step }) => step === 'nightly')
   t.same(
@@ -118,11 +136,11 @@ t.test('the nightly run has every nightly file once, and only those that need qu
   )
   t.same(
     jobs.filter(({ cores }) => cores > 1).map(({ name }) => name),
-    [
-      'harness/real/rollout/web-cases.nightly.test.ts',
-      'test/e2e/overload.nightly.test.ts',
-      'test/e2e/starved.nightly.test.ts',
-    ],
+    ['test/e2e/overload.nightly.test.ts', 'test/e2e/starved.nightly.test.ts'],
+  )
+  t.same(
+    jobs.filter(({ needsQuiet }) => needsQuiet).map(({ name }) => name),
+    ['harness/real/rollout/web-cases.nightly.test.ts'],
   )
   t.ok(
     jobs.some(({ name }) => name === 'raft/log.test.ts'),
@@ -130,16 +148,17 @@ t.test('the nightly run has every nightly file once, and only those that need qu
   )
 })
 
-t.test('the tests that expect the verdict of a rollout run alone', async (t) => {
+t.test('the tests that expect the verdict of a rollout come first, and need quiet', async (t) => {
   const { jobs } = readPlan(['--remainder'], {})
   t.same(
-    jobs.filter(({ cores }) => cores === Number.POSITIVE_INFINITY).map(({ name }) => name),
+    jobs.filter(({ needsQuiet }) => needsQuiet).map(({ name }) => name),
     [
       'harness/real/rollout/web-cases.kernel.test.ts',
       'test/e2e/failures/rollout.kernel.test.ts',
       'harness/real/rollout/installation.e2e.test.ts',
     ],
   )
+  t.ok(jobs.slice(0, 3).every(({ needsQuiet }) => needsQuiet))
 })
 
 t.test('npm test and its remainder together run every test file and seed', async (t) => {
@@ -172,6 +191,20 @@ t.test('npm test and its remainder together run every test file and seed', async
     simLayers.reduce((sum, { testSeeds }) => sum + testSeeds, 0),
   )
 })
+
+t.test(
+  'slow files share a process, but not with unit tests or if they are scheduled differently',
+  async (t) => {
+    const groups = batched(readPlan(['--full'], {}).jobs).map(
+      ({ env }) => env?.['SKEDIA_TEST_FILES']?.split(' ') ?? [],
+    )
+    const groupOf = (path: string) => groups.find((files) => files.includes(path)) ?? []
+    const shared = groupOf('harness/playground/time-machine.slow.test.ts')
+    t.ok(shared.length > 1 && shared.every((path) => path.endsWith('.slow.test.ts')), shared.join())
+    for (const path of ['harness/controller-test/waiting.slow.test.ts', 'test/corpus/corpus.slow.test.ts'])
+      t.same(groupOf(path), [path])
+  },
+)
 
 t.test('in a batch, an expected skip hides no later one', async (t) => {
   const lines = [
