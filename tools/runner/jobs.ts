@@ -42,7 +42,7 @@ const machineLane = { cores: 1, lane: 'machine', timeoutSeconds: 900 }
 const exclusiveTests = /\/(overload|starved)\.nightly\./
 /**
  * These expect the verdict of a rollout, which is inconclusive on a starved machine. Another cluster or a
- * browser can starve it, but one busy thread cannot.
+ * browser can starve it. Simulations add at most one busy thread for each other core, so they may run too.
  */
 const quietTests = /^harness\/real\/rollout\/(installation|web-cases)\.|\/rollout\.kernel\./
 /** These start no cluster, and use no fixed port or address. */
